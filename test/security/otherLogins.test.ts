@@ -29,7 +29,7 @@ const listener = (name: string, protocol: "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT"
 const SASL = listener("CLIENTS", "SASL_PLAINTEXT")
 const ADMIN = 'user_admin="admin"'
 const SHOP = `${ADMIN} user_shop="leaked"`
-const STATIC = "User shop has a static password on the listener CLIENTS of node 1."
+const STATIC = "User shop has a static password on the listener CLIENTS of node 1,"
 
 const cliAt =
   (bootstrap: string, user = "admin", password = user) =>
@@ -75,46 +75,41 @@ async function logsIn(bootstrap: string, mechanism: string, username: string, pa
 it.each(["sasl.jaas.config", "listener.name.clients.plain.sasl.jaas.config"])(
   "no command claims to have ended a password from %s",
   async (key) => {
-    const { node, log, cli } = await start({ [key]: SHOP })
+    const { node, cli } = await start({ [key]: SHOP })
     const naming = expect.stringMatching(new RegExp(`${STATIC}.* where ${key} comes from`))
     expect(await cli("user passwd shop", ...fresh)).toMatchObject({ code: 1, stdout: "", stderr: naming })
     expect(await cli("user remove shop")).toMatchObject({ code: 1, stdout: "", stderr: naming })
     expect((await cli("user list")).stderr).toContain("static passwords in the nodes' settings: admin, shop.")
-    const stored = { code: 0, stdout: expect.stringContaining("It has no effect"), stderr: naming }
-    expect(await cli("user add shop", ...fresh)).toMatchObject(stored)
-    expect(log).toContainEqual(naming)
-    expect(await cli("user passwd shop", ...fresh)).toMatchObject(stored)
-    const applied = await cli("apply --dry-run", file("users.yaml", "users: { shop: { passwordFile: fresh } }"))
-    expect(applied.stderr).toEqual(naming)
-    // Such changes turn a static user into a stored one and back, so they need no confirmation.
-    const admin = connectAdmin({ address: `127.0.0.1:${node.report.admin!.port}` })
-    const findings = [{ reason: { _tag: "static-password" } }]
-    expect(await admin.plan({ call: "setPassword", user: "shop" })).toMatchObject({ warnings: [], findings })
-    await admin.setPassword({ user: "shop", password: "other" })
-    expect(log).toContainEqual(expect.stringContaining(`setPassword may be a mistake. ${STATIC}`))
-    expect(await cli("user remove shop")).toMatchObject({
-      stdout: expect.stringContaining("still works"),
-      stderr: naming
-    })
+    const rejected = { code: 1, stdout: "", stderr: naming }
+    expect(await cli("user add shop", ...fresh)).toMatchObject(rejected)
+    const applied = await cli("apply", file("users.yaml", "users: { shop: { passwordFile: fresh } }"))
+    expect(applied).toMatchObject({ code: 1, stderr: naming })
+    // This is the first step to make a static user a stored one.
+    expect(await cli("user add shop", "--new-password-file", file("leaked"))).toMatchObject({ code: 0 })
+    expect(await cli("user passwd shop", ...fresh)).toMatchObject(rejected)
+    expect(await cli("user remove shop")).toMatchObject(rejected)
+    await expect(node.admin.setPassword({ user: "shop", password: "other" })).rejects.toThrow(STATIC)
+    await expect(node.admin.deleteUser({ user: "shop" })).rejects.toThrow(STATIC)
     expect(await logsIn(node.bootstrap, "scram-sha-256", "shop", "leaked")).toBe(true)
   }
 )
 
-it("a password that is written to a data directory gets the node's warning", async () => {
+it("a node rejects a static user's password from its data directory", async () => {
   const dataDir = join(directory, "data")
-  const { log } = await start({ "sasl.jaas.config": SHOP }, { dataDir })
+  const { log, node } = await start({ "sasl.jaas.config": SHOP }, { dataDir })
   // The command waits only a moment for the node.
   await vi.waitFor(async () => {
     const printed = await commandLine("user", "passwd", "shop", "--data-dir", dataDir, ...fresh)
     expect(printed).toMatchObject({
-      stdout: expect.stringContaining("no effect"),
+      code: 1,
       stderr: expect.stringContaining(STATIC)
     })
   }, 60_000)
   expect(log).toContainEqual(expect.stringContaining(STATIC))
+  expect(await node.admin.users()).toEqual([])
 })
 
-it("a warning ends with the static password that has caused it", async () => {
+it("a rejection ends with the static password that has caused it", async () => {
   const dataDir = join(directory, "former")
   mkdirSync(join(dataDir, PENDING_USERS), { recursive: true })
   writeFileSync(join(dataDir, PENDING_USERS, warningFile("shop")), STATIC)
@@ -151,7 +146,7 @@ it("the plan of a removal names every login that remains, and asks about none th
     "ssl.principal.mapping.rules": "RULE:^CN=(.*)$/$1/"
   }
   const listeners = [SASL, listener("MUTUAL", "SSL"), listener("OPEN", "PLAINTEXT")]
-  const { node, cli } = await start(config, { listeners, apply: "kafka.yaml" })
+  const { node, cli } = await start(config, { listeners })
   const admin = connectAdmin({ address: `127.0.0.1:${node.report.admin!.port}` })
   await admin.createDelegationToken({ owner: "User:bob" })
   await admin.createDelegationToken({ owner: "User:eve", renewers: ["User:bob"] })
@@ -162,7 +157,6 @@ it("the plan of a removal names every login that remains, and asks about none th
   expect(await admin.plan({ call: "deleteUser", user: "bob" })).toMatchObject({
     warnings: [],
     findings: [
-      { reason: { _tag: "startup-file", details: ["kafka.yaml"] } },
       { reason: { _tag: "oauth-login", listeners: ["CLIENTS"] } },
       { reason: { _tag: "certificate-login", listeners: ["MUTUAL"] } },
       { reason: { _tag: "anonymous-listener", listeners: ["OPEN"] } },
@@ -195,8 +189,9 @@ it("a plan asks every node, and does not vouch for one that is down", async () =
   const cli = cliAt(site.node().bootstrap)
   const warns = (line: string, text: string) =>
     vi.waitFor(async () => expect((await cli(line)).stderr).toContain(text), 60_000)
-  await warns("user add shop --dry-run", "static password on the listener CLIENTS of node 3.")
-  await cli("user add shop", ...fresh)
+  await warns("user add shop --dry-run", "static password on the listener CLIENTS of node 3,")
+  await expect(site.node().admin.setPassword({ user: "shop", password: "other" })).rejects.toThrow("of node 3,")
+  expect(await cli("user add shop", "--new-password-file", file("leaked"))).toMatchObject({ code: 0 })
   await site.shutDown(3)
   await warns("user remove shop --dry-run", "Could not check node 3 for static passwords")
 })

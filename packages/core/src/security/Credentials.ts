@@ -50,6 +50,18 @@ export interface OtherLogin {
   readonly detail: string
 }
 
+/** Says why no command can end a user's password. Returns undefined if none of the logins is a static password. */
+export function staticPasswordIn(
+  logins: ReadonlyArray<OtherLogin & { readonly node: number }> = []
+): string | undefined {
+  const fixed = logins.find(({ kind }) => kind === "static-password")
+  return (
+    fixed &&
+    `User ${fixed.user} has a static password on the listener ${fixed.listener} of node ${fixed.node}, which would keep ` +
+      `working. Change or remove it where ${fixed.detail} comes from, such as KAFKA_CLIENT_USERS or a JAAS file, and restart.`
+  )
+}
+
 /** Returns the principals that may read the token's secret without any permission. */
 export const partiesTo = ({ owner, requester, renewers }: DelegationToken): ReadonlyArray<string> => [
   owner,

@@ -3,7 +3,7 @@
  *
  * The file is `new-users/<name>.json` and contains `{ user, credentials: [{ mechanism, salt, storedKey, serverKey,
  * iterations }] }`, with bytes in base64. The broker imports the user into the metadata log and deletes the file. If the
- * password will not take effect, it first writes the reason to `<name>.json.warning`.
+ * password would not take effect, it imports nothing, and first writes the reason to `<name>.json.warning`.
  */
 import { Result, Schema } from "effect"
 import type { ScramCredential, ScramMechanism } from "./Credentials.ts"

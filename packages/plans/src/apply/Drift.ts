@@ -1,13 +1,12 @@
 /** Finds the steps of a start that would undo a change by an operator. A node can restart at any time, unattended. */
 
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
+import { fileSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
 import * as Effect from "effect/Effect"
 import * as HashMap from "effect/HashMap"
 import { type Remark, remarkOf } from "./Reasons.ts"
 import { stepText } from "./Report.ts"
-import { saltOf } from "./Requests.ts"
 import type { Declared, Step } from "./State.ts"
 
 export interface Drift {
@@ -27,7 +26,7 @@ const originOfOther = Effect.fnUntraced(function* (
     if (stored === undefined) continue
     const { storedKey } = yield* scramCredential(mechanism, password, stored.salt, stored.iterations)
     if (sameHash(storedKey, stored.storedKey)) continue
-    if (Buffer.compare(stored.salt, saltOf(image.clusterId, user, mechanism)) !== 0) return "operator"
+    if (Buffer.compare(stored.salt, fileSalt(image.clusterId, user, mechanism)) !== 0) return "operator"
     origin = "file"
   }
   return origin

@@ -14,8 +14,8 @@ import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_C
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
 import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
-import { digestOf, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
-import { deriveKey, hashOf } from "@chronik-effect/platform/crypto/Secret.ts"
+import { digestOf, fileSalt, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
+import { deriveKey } from "@chronik-effect/platform/crypto/Secret.ts"
 import { describeAt } from "@chronik-effect/transfer/import/TopicRequests.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
@@ -60,7 +60,6 @@ const PARTITIONS_PER_REQUEST = 2_000
 /** Stands for the broker's default, which is unknown. */
 const ASSUMED_PARTITIONS = 50
 const BROKER_DEFAULT = -1
-const SALT_BYTES = 24
 
 const createTopics = (validated: Array<Validated>): Send<StepOf<"createTopic">> =>
   Effect.fnUntraced(function* (at, steps, options) {
@@ -128,13 +127,6 @@ const alterQuotas: Send<StepOf<"setQuota" | "deleteQuota">> = (at, steps, { vali
     return Effect.map(at.request(AlterClientQuotasApi, { entries: [entry], validateOnly }), ({ entries }) => entries[0])
   })
 
-/**
- * The salt is unique per cluster, user and mechanism, but not random. Writing the same password again therefore stores
- * the same credential, and ends no session.
- */
-export const saltOf = (clusterId: string | null, user: string, mechanism: number): Uint8Array =>
-  hashOf("sha256", Buffer.from(JSON.stringify([clusterId, user, mechanism]))).slice(0, SALT_BYTES)
-
 const setPasswords = (client: KafkaClient, { users }: Declared): Send<Extract<Step, { credentials: unknown }>> =>
   Effect.fnUntraced(function* (at, [step]) {
     const password = step && users?.get(step.name)?.value
@@ -143,7 +135,7 @@ const setPasswords = (client: KafkaClient, { users }: Declared): Send<Extract<St
     let outcomes: ReadonlyArray<Outcome> = []
     for (const { mechanism: mechanismName, iterations } of step.credentials) {
       const mechanism = SCRAM_MECHANISMS.get(mechanismName)!
-      const salt = saltOf(clusterId, step.name, mechanism)
+      const salt = fileSalt(clusterId, step.name, mechanism)
       const saltedPassword = yield* deriveKey(digestOf(mechanism), password, salt, iterations)
       const upsertions = [{ name: step.name, mechanism, iterations, salt, saltedPassword }]
       outcomes = (yield* at.request(AlterUserScramCredentialsApi, { deletions: [], upsertions })).results

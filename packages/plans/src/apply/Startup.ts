@@ -47,13 +47,12 @@ export function readForStart(source: FileSource): StateFile {
   ])
 }
 
-/** Reads the file, and throws if it has mistakes. Returns a function that applies it, and returns the changes. */
+/** Returns a function that applies the result of `readForStart`, and returns the changes. */
 export function loadForStart(
-  source: FileSource,
+  read: StateFile,
   broker: StartingBroker
 ): (client: KafkaClient, image?: MetadataImage) => Effect.Effect<ReadonlyArray<string>, ClientError | CliFailure> {
   const { nodesMax, skipsAcls } = broker
-  const read = readForStart(source)
   const { sources } = read
   const { acls } = read.declared
   const warn = (remarks: ReadonlyArray<Remark>): void =>

@@ -2,11 +2,11 @@
 
 import * as TokenAdmin from "@chronik-effect/client/admin/TokenAdmin.ts"
 import * as UserAdmin from "@chronik-effect/client/admin/UserAdmin.ts"
-import { brokerError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
-import type { OtherLogin } from "@chronik-effect/core/security/Credentials.ts"
+import { type OtherLogin, staticPasswordIn } from "@chronik-effect/core/security/Credentials.ts"
 import { loginFindings } from "@chronik-effect/core/security/LoginReasons.ts"
 import { samePrincipal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import * as Effect from "effect/Effect"
@@ -23,7 +23,7 @@ const SENTENCES: Sentences<UserReason> = {
   "own-user": ({ user }) => `You are authenticated as ${user}, so you may lock yourself out.`,
   "last-user": ({ user }) => `${user} is the last user, so no client will be able to use a stored SCRAM password.`,
   "logins-not-reported": ({ nodes }) =>
-    `Could not check node ${nodes.join(", ")} for static passwords and other ways to log in. A node reports them only ` +
+    `Could not check node ${nodes.join(", ")} for static passwords, a startup file and other ways to log in. A node reports them only ` +
     "while it runs chronik-effect 0.2.0 or later."
 }
 
@@ -31,16 +31,9 @@ type Others = UserAdmin.OtherLogins | undefined
 
 /** The other logins that matter to each change. A leaked password may have been used to get a token. */
 const RELEVANT = {
-  create: ["static-password", "plain-users-listed"],
-  replace: ["static-password", "plain-users-listed", "delegation-tokens"],
-  remove: [
-    "static-password",
-    "delegation-tokens",
-    "oauth-login",
-    "certificate-login",
-    "anonymous-listener",
-    "startup-file"
-  ]
+  create: ["plain-users-listed"],
+  replace: ["plain-users-listed", "delegation-tokens"],
+  remove: ["delegation-tokens", "oauth-login", "certificate-login", "anonymous-listener"]
 } satisfies Readonly<Record<string, ReadonlyArray<OtherLogin["kind"]>>>
 
 /** Returns what keeps a change from deciding alone who can log in. A new user has no old login that could remain. */
@@ -53,8 +46,11 @@ export function remainingLogins(others: Others, change: keyof typeof RELEVANT): 
     : [...found, findingOf("unknown", SENTENCES, { _tag: "logins-not-reported", nodes })]
 }
 
-export const staticPasswordIn = (findings: ReadonlyArray<Finding>): Finding | undefined =>
-  findings.find(({ reason }) => reason._tag === "static-password")
+/** A node rejects such a change too, unless it runs 0.2.0. */
+function rejectStatic(others: Others, what: string): Effect.Effect<void, ClientError> {
+  const why = staticPasswordIn(others?.logins)
+  return why === undefined ? Effect.void : Effect.fail(brokerError(ErrorCode.POLICY_VIOLATION, what, why))
+}
 
 const lookAtOthers = (client: KafkaClient, users: ReadonlyArray<string>, look: Look): Effect.Effect<Others> =>
   look({ _tag: "other-logins" }, UserAdmin.otherLogins(client, users))
@@ -83,9 +79,9 @@ export const deleteUser: Kind<
   observe: Effect.fnUntraced(function* (client, { user }, look) {
     const users = yield* UserAdmin.listUsers(client)
     const others = yield* lookAtOthers(client, [user], look)
+    yield* rejectStatic(others, `Removing user ${user}`)
     if (users.some(({ name }) => name === user)) return { users, isSelf: isCaller(client, user), others }
-    const why = staticPasswordIn(remainingLogins(others, "remove"))?.message ?? "there is no such user"
-    return yield* brokerError(ErrorCode.RESOURCE_NOT_FOUND, `Removing user ${user}`, why)
+    return yield* brokerError(ErrorCode.RESOURCE_NOT_FOUND, `Removing user ${user}`, "there is no such user")
   }),
   decide: ({ users, isSelf, others }, change) => {
     const { user } = change
@@ -116,7 +112,9 @@ export const setPassword: Kind<
     if (problem !== undefined) return Effect.fail(clientError("unsupported", problem))
     return Effect.gen(function* () {
       const users = yield* look({ _tag: "users" }, UserAdmin.listUsers(client))
-      return { users, others: users && (yield* lookAtOthers(client, [user], look)) }
+      const others = users && (yield* lookAtOthers(client, [user], look))
+      if (users?.some(({ name }) => name === user)) yield* rejectStatic(others, `Setting the password of ${user}`)
+      return { users, others }
     })
   },
   decide: ({ users, others }, change) => {
@@ -124,11 +122,9 @@ export const setPassword: Kind<
     const { user } = change
     const isNew = users?.every(({ name }) => name !== user)
     const warnings = remainingLogins(others, isNew ? "create" : "replace")
-    const text = staticPasswordIn(warnings)
-      ? `A password for user ${user} will be stored.`
-      : isNew
-        ? `User ${user} will be created.`
-        : `User ${user} will get a new password. Clients with the old password will no longer be able to authenticate.`
+    const text = isNew
+      ? `User ${user} will be created.`
+      : `User ${user} will get a new password. Clients with the old password will no longer be able to authenticate.`
     return { change, shown, effects: [{ kind: "access", name: user, text }], warnings, basis: basisOf(users, user) }
   },
   // A plan needs no password, and the broker never sees one.

@@ -165,7 +165,7 @@ test("serve admits clients after the file is applied, starts despite drift, and 
   await expect(node.start()).rejects.toThrow(/exited with 2.*kafka.yaml:1: The cluster has no authorizer/s)
 })
 
-test("a restart keeps a password that an operator has set, and warns when it restores access", async () => {
+test("a restart keeps a password that an operator has set, and warns when it sets one from the file", async () => {
   const file = fileWith("users: { alice: { passwordFile: p }, bob: { passwordFile: p } }", { p: "one" })
   const port = await freePort()
   const [plain, sasl] = [`127.0.0.1:${port}`, `127.0.0.1:${await freePort()}`]
@@ -189,8 +189,8 @@ test("a restart keeps a password that an operator has set, and warns when it res
     fileWith(password)
   ]
   const rotate = ["user", "passwd", "alice", "--new-password-file", fileWith("rotated"), "-b", plain]
-  expect(await logOfRun(rotate, ["user", "remove", "bob", "-b", plain])).not.toContain("differs")
-  expect(await logOfRun(login("alice", "rotated"))).toMatch(/will create user bob.*is skipped.*user alice/s)
+  expect(await logOfRun(rotate)).not.toContain("differs")
+  expect(await logOfRun(login("alice", "rotated"))).toMatch(/is skipped.*user alice/s)
   writeFileSync(join(dirname(file), "p"), "rotated")
   const log = await logOfRun(login("bob", "rotated"))
   expect(log).toContain("will set the password of user bob")

@@ -17,6 +17,13 @@ const SALT_BYTES = 24
 
 export const newSalt = (): Uint8Array => runtime.randomBytes(SALT_BYTES)
 
+/**
+ * Returns the salt of a password that `apply` sets. It is unique per cluster, user and mechanism, but not random. Writing
+ * the same password again therefore stores the same credential, and ends no session.
+ */
+export const fileSalt = (clusterId: string | null, user: string, mechanism: number): Uint8Array =>
+  hashOf("sha256", Buffer.from(JSON.stringify([clusterId, user, mechanism]))).slice(0, SALT_BYTES)
+
 /** Derives the credential that the cluster stores for a password. */
 export const scramCredential = (
   mechanism: ScramMechanism,

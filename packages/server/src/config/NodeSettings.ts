@@ -72,6 +72,15 @@ export interface RestoreSetting {
   readonly skipsDamaged?: boolean | undefined
 }
 
+/** The users and ACLs that a start would apply. Each has its place, as `FILE:LINE`. */
+export interface StartupEntries {
+  readonly users: ReadonlyMap<string, { readonly place: string; readonly password: string | undefined }>
+  /** By `aclKey`. */
+  readonly acls: ReadonlyMap<string, string>
+  /** Set if these are the entries of the last start. It says why, and what to do. */
+  readonly outdated?: string | undefined
+}
+
 /** Lets the program that started a node prepare it before clients use it. The program changes both fields. */
 export interface StartGate {
   /** Whether the listeners reject clients, which could otherwise auto-create a topic or act before an ACL exists. */
@@ -79,6 +88,8 @@ export interface StartGate {
   isReady: boolean
   /** Why the last attempt to apply the file failed. */
   failure?: { readonly path: string; readonly cause: string } | undefined
+  /** Reads the file again. Without `withPasswords`, the passwords may be outdated. */
+  readonly readEntries?: ((withPasswords: boolean) => ReadonlyArray<StartupEntries>) | undefined
 }
 
 /** A node's settings, from whichever source. */

@@ -6,6 +6,7 @@ import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { DescribePermissionApi } from "@chronik-effect/core/protocol/private/DescribePermission.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
+import { serveUndoChecks } from "../access/Revocations.ts"
 import type { Failovers } from "../metadata/ClientView.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import { guarded } from "./access/Guards.ts"
@@ -100,6 +101,7 @@ const METADATA_WAIT_MS = 100
 
 /** The handlers for ACLs, credentials and delegation tokens. */
 const security = Effect.gen(function* () {
+  yield* serveUndoChecks
   return {
     administration: [
       yield* DescribeAcls.make,

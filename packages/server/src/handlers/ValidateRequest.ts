@@ -18,6 +18,7 @@ import { Archive } from "../archive/service/Archive.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { ControllerRequests } from "../metadata/ControllerRequests.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { ClusterPeers } from "../peer/PeerRpc.ts"
 import { ClientQuotas, UNLIMITED } from "../quota/ClientQuotas.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { changeOf } from "./access/Changes.ts"
@@ -45,6 +46,7 @@ const harmlessServices = Effect.gen(function* () {
     Context.add(ClientQuotas, Object.create(yield* ClientQuotas, { mutations: { value: () => UNLIMITED } })),
     Context.add(AccessControl, { ...(yield* AccessControl), audit: undefined }),
     Context.add(Archive, undefined),
+    Context.add(ClusterPeers, yield* ClusterPeers),
     Context.add(NodeConfig, yield* NodeConfig),
     Context.add(Partitions, yield* Partitions)
   )

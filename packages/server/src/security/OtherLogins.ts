@@ -8,12 +8,12 @@ import { tokenRules } from "./OAuthBearer.ts"
 
 export interface LoginSettings {
   readonly listeners: ReadonlyArray<ListenerSetting>
-  readonly apply?: string | undefined
 }
 
 export interface OtherLogins {
   /** The static passwords of all users. */
   readonly fixed: ReadonlyArray<OtherLogin>
+  readonly passwordOf: (fixed: OtherLogin) => string
   /** Returns all but the delegation tokens, which are not in the settings. */
   readonly of: (user: string) => ReadonlyArray<OtherLogin>
 }
@@ -39,9 +39,9 @@ function rulesWithoutSasl(broker: BrokerConfig, listener: Listener): ReadonlyArr
   ]
 }
 
-export function otherLogins(broker: BrokerConfig, { listeners, apply }: LoginSettings): OtherLogins {
-  const rules: Array<Rule> = apply ? [{ kind: "startup-file", listener: "", detail: apply, appliesTo: everyone }] : []
-  const fixed: Array<OtherLogin> = []
+export function otherLogins(broker: BrokerConfig, { listeners }: LoginSettings): OtherLogins {
+  const rules: Array<Rule> = []
+  const fixed = new Map<OtherLogin, string>()
   // On a node without SASL, no password has ever kept a client out.
   for (const one of listeners.some(({ protocol }) => usesSasl(protocol)) ? listeners : []) {
     const listener = one.name
@@ -56,15 +56,15 @@ export function otherLogins(broker: BrokerConfig, { listeners, apply }: LoginSet
         continue
       }
       const { key: detail, passwords, isClosed } = fixedUsers(broker, listener, mechanism)
-      for (const user of passwords.keys()) fixed.push({ user, kind: "static-password", listener, detail })
+      for (const [user, password] of passwords) fixed.set({ user, kind: "static-password", listener, detail }, password)
       if (isClosed)
         rules.push({ kind: "plain-users-listed", listener, detail, appliesTo: (user) => !passwords.has(user) })
     }
   }
-  const fixedByUser = Map.groupBy(fixed, ({ user }) => user)
+  const fixedByUser = Map.groupBy(fixed.keys(), ({ user }) => user)
   const of = (user: string): ReadonlyArray<OtherLogin> => [
     ...(fixedByUser.get(user) ?? []),
     ...rules.flatMap(({ appliesTo, ...login }) => (appliesTo(user) ? { user, ...login } : []))
   ]
-  return { fixed, of }
+  return { fixed: [...fixed.keys()], passwordOf: (login) => fixed.get(login)!, of }
 }

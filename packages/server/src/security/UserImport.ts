@@ -11,6 +11,7 @@ import { decodePendingUser, warningFile } from "@chronik-effect/core/security/Pe
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Cause, Effect, Queue } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
+import { credentialChanges, makeUndoCheck } from "../access/Revocations.ts"
 import { logAssertion } from "../actor/Assertions.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { Disk, DiskError, readWhole, writeWhole } from "../io/disk/Disk.ts"
@@ -21,11 +22,11 @@ import { deriveConditions } from "../observe/NodeHealth.ts"
 const _tag = "user-import-failing"
 type ImportFailure = ReasonOf<NodeReason, typeof _tag>
 
-/** `overridden` says, by user, why a stored password does not take effect. */
-export const importUsers = Effect.fnUntraced(function* (directory: string, overridden: ReadonlyMap<string, string>) {
+export const importUsers = Effect.fnUntraced(function* (directory: string) {
   const disk = yield* Disk
   const store = yield* MetadataStore
   const { audit } = yield* AccessControl
+  const undoneBy = yield* makeUndoCheck
   const folder = disk.join(directory, PENDING_USERS)
 
   /** The files that the last round could not import, and the folder if it is not watched. */
@@ -43,15 +44,19 @@ export const importUsers = Effect.fnUntraced(function* (directory: string, overr
     const found = decodePendingUser(new TextDecoder().decode(readWhole(disk, path)))
     if (found === undefined) return yield* fail({ _tag, path, state: "invalid" })
     const changes = found.credentials.map(({ mechanism, ...credential }) => ({ mechanism, credential }))
-    const result = yield* store.propose({ _tag: "AlterScramCredentials", user: found.user, changes })
-    if (result._tag === "Rejected") return yield* fail({ _tag, path, state: "failed", cause: result.message })
-    audit?.logChange(audit.node, "AlterUserScramCredentials", `${found.user} (from the data directory)`, "done")
-    const warning = overridden.get(found.user)
-    if (warning !== undefined) writeWhole(disk, folder, warningFile(found.user), new TextEncoder().encode(warning))
+    const rejection = (yield* undoneBy(credentialChanges(found.user, changes)))?.message
+    if (rejection) writeWhole(disk, folder, warningFile(found.user), new TextEncoder().encode(rejection))
+    else {
+      const result = yield* store.propose({ _tag: "AlterScramCredentials", user: found.user, changes })
+      if (result._tag === "Rejected") return yield* fail({ _tag, path, state: "failed", cause: result.message })
+      audit?.logChange(audit.node, "AlterUserScramCredentials", `${found.user} (from the data directory)`, "done")
+    }
     // Delete the file only after the change is in the log. After a crash in between, the user is imported again.
     disk.remove(path)
     failures.delete(path)
-    yield* Effect.logInfo(`Imported the user ${found.user} from ${folder}.`)
+    yield* rejection
+      ? Effect.logWarning(`Discarded ${path}. ${rejection}`)
+      : Effect.logInfo(`Imported the user ${found.user} from ${folder}.`)
   })
 
   const importAll = Effect.gen(function* () {

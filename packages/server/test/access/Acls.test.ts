@@ -187,7 +187,7 @@ it.effect("the code UNKNOWN closes the connection", () =>
     Effect.gen(function* () {
       const unknown = { operation: 0 }
       for (const request of [list(unknown), remove(unknown), create({ ...READ_A, ...unknown })])
-        expect(String(yield* Effect.exit<unknown, never, Effect.Services<typeof makeCreate>>(request))).toContain(
+        expect(String(yield* Effect.exit<unknown, never, Effect.Services<typeof makeDelete>>(request))).toContain(
           "has the code 0"
         )
     })

@@ -1,6 +1,6 @@
 /** `serve --apply`: the node admits clients and is ready only after it has applied the file. */
 import { setTimeout as pause } from "node:timers/promises"
-import { loadForStart } from "@chronik-effect/plans/apply/Startup.ts"
+import { loadForStart, readForStart } from "@chronik-effect/plans/apply/Startup.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { StartGate } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import { isDevNode, tellParent } from "../../dev/DevLink.ts"
 import { extrasParagraphs } from "../../render/extras.ts"
 import type { Mode } from "./Mode.ts"
+import { entriesReader } from "./StartupEntries.ts"
 
 /** After this time, a cluster node serves the partitions that it has, although it is not ready. */
 const CLOSED_MS_MAX = 10_000
@@ -31,20 +32,23 @@ export function withFile({ values, startNode }: Mode, path: string, log: ApplyLo
     // All nodes of `cluster dev` have the same warnings.
     if (values.nodeId === 1) tellParent({ event: "warning", message })
   }
-  const apply = loadForStart(
-    { paths: [path], env: process.env },
-    {
-      nodesMax,
-      skipsAcls: isDev && !values.broker.get("authorizer.class.name"),
-      warn,
-      onSurvey: ({ extras, unknowns }, declared) => {
-        for (const { message } of unknowns) log.warn(`${path}: ${message}`)
-        for (const { heading, items } of extrasParagraphs(extras, declared))
-          log.warn(`${path}: ${heading} ${items.join("; ")}.`)
-      }
+  const source = { paths: [path], env: process.env }
+  const file = readForStart(source)
+  const apply = loadForStart(file, {
+    nodesMax,
+    skipsAcls: isDev && !values.broker.get("authorizer.class.name"),
+    warn,
+    onSurvey: ({ extras, unknowns }, declared) => {
+      for (const { message } of unknowns) log.warn(`${path}: ${message}`)
+      for (const { heading, items } of extrasParagraphs(extras, declared))
+        log.warn(`${path}: ${heading} ${items.join("; ")}.`)
     }
-  )
-  const gate: StartGate = { isClosed: true, isReady: false }
+  })
+  const gate: StartGate = {
+    isClosed: true,
+    isReady: false,
+    readEntries: entriesReader(source, file, () => gate.isReady)
+  }
   const untilApplied = async (node: RunningNode): Promise<ReadonlyArray<string>> => {
     const failed = node.failed.then((reason) => new CliFailure(`The node has to stop: ${reason}`))
     for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS_MAX)) {

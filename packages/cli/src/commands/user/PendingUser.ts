@@ -11,15 +11,10 @@ import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/plat
 import { renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
 import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 
 /** How long to wait for the broker to pick up the file. A running broker does so immediately. */
 const PICKUP_MS = 1_000
-
-/** The result for a user whose static password is still the one that logs in. */
-export const notInEffect = (user: string): string =>
-  `Stored a password for user ${user}. It has no effect where the user has a static password.`
 
 export async function writePendingUser(
   directory: string,
@@ -46,14 +41,14 @@ export async function writePendingUser(
     })
     if (!(await pickedUp))
       return `User ${user} can authenticate once the broker that uses ${directory} runs with a SASL listener.`
-    const warning = asOwnerOf(directory, (inside) => {
+    const rejection = asOwnerOf(directory, (inside) => {
       const file = join(inside, PENDING_USERS, warningFile(user))
-      return existsSync(file) ? printable(readText(file, "warning of the broker")) : undefined
+      return existsSync(file) ? printable(readText(file, "response of the broker")) : undefined
     })
-    if (warning === undefined) return `User ${user} can now authenticate.`
-    warn(warning)
-    return notInEffect(user)
+    if (rejection === undefined) return `User ${user} can now authenticate.`
+    throw new CliFailure(rejection)
   } catch (error) {
+    if (error instanceof CliFailure) throw error
     throw new CliFailure(`Cannot write the user to ${folder}: ${error instanceof Error ? error.message : error}.`)
   }
 }

@@ -4,10 +4,13 @@
  */
 
 import * as UserAdmin from "@chronik-effect/client/admin/UserAdmin.ts"
-import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
+import {
+  SCRAM_ITERATIONS_MAX,
+  SCRAM_ITERATIONS_MIN,
+  staticPasswordIn
+} from "@chronik-effect/core/security/Credentials.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
-import { findingsOf } from "@chronik-effect/plans/engine/Engine.ts"
-import { deleteUser, loginCheck, setPassword, staticPasswordIn } from "@chronik-effect/plans/kinds/Logins.ts"
+import { deleteUser, remainingLogins, setPassword } from "@chronik-effect/plans/kinds/Logins.ts"
 import { readPasswordFile } from "@chronik-effect/platform/input/InputFiles.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -20,7 +23,7 @@ import { runChange, warnAboutFindings } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { printDryRun } from "../../render/dryRun.ts"
 import { renderTable } from "../../render/table.ts"
-import { notInEffect, writePendingUser } from "./PendingUser.ts"
+import { writePendingUser } from "./PendingUser.ts"
 
 const nameOf = (parsed: Parsed): string => {
   const name = parsed.arguments[0]!
@@ -67,13 +70,13 @@ async function set(parsed: Parsed, exists: boolean): Promise<number> {
     return 0
   }
   // Without this check, `add` would overwrite an existing user's password, and `passwd` would create a user.
-  const [known, findings] = await withClient(parsed, (client) =>
-    Effect.all([UserAdmin.listUsers(client), findingsOf(loginCheck("create"), client, [name])])
+  const [known, others] = await withClient(parsed, (client) =>
+    Effect.all([UserAdmin.listUsers(client), UserAdmin.otherLogins(client, [name])])
   )
   if (known.some((user) => user.name === name) !== exists) {
     throw new CliFailure(
       exists
-        ? (staticPasswordIn(findings)?.message ??
+        ? (staticPasswordIn(others.logins) ??
             `User ${name} does not exist. Add the user with "${command("chronik-effect user add", name)}".`)
         : `User ${name} already exists. Change the password with "${command("chronik-effect user passwd", name)}".`
     )
@@ -82,20 +85,20 @@ async function set(parsed: Parsed, exists: boolean): Promise<number> {
   const change = { call: "setPassword", user: name, password, iterations } as const
   if (!exists && !isDryRun) {
     await withClient(parsed, (client) => setPassword.perform(client, change))
-    warnAboutFindings(findings)
-    print(staticPasswordIn(findings) ? notInEffect(name) : `User ${name} can now authenticate.`)
+    warnAboutFindings(remainingLogins(others, "create"))
+    print(`User ${name} can now authenticate.`)
     return 0
   }
   const done = await withClient(parsed, (client) => runChange(parsed, setPassword, client, change))
-  if (done) print(staticPasswordIn(done.plan.findings) ? notInEffect(name) : `Changed the password of user ${name}.`)
+  if (done) print(`Changed the password of user ${name}.`)
   return 0
 }
 
 export async function list(parsed: Parsed): Promise<number> {
-  const [users, findings] = await withClient(parsed, (client) =>
-    Effect.all([UserAdmin.listUsers(client), findingsOf(loginCheck("create"), client, [])])
+  const [users, { logins }] = await withClient(parsed, (client) =>
+    Effect.all([UserAdmin.listUsers(client), UserAdmin.otherLogins(client, [])])
   )
-  const fixed = findings.flatMap(({ reason }) => (reason._tag === "static-password" ? String(reason.user) : []))
+  const fixed = [...new Set(logins.map(({ user }) => user))]
   if (fixed.length > 0) warn(`These users have static passwords in the nodes' settings: ${fixed.sort().join(", ")}.`)
   if (isSet(parsed, "json")) print(JSON.stringify(users))
   else if (users.length === 0) print(fixed.length > 0 ? "There are no stored users." : "There are no users.")
@@ -111,10 +114,6 @@ export async function remove(parsed: Parsed): Promise<number> {
   const done = await withClient(parsed, (client) =>
     runChange(parsed, deleteUser, client, { call: "deleteUser", user: name })
   )
-  if (done === undefined) return 0
-  const remains = staticPasswordIn(done.plan.findings) !== undefined
-  print(
-    remains ? `Removed the stored password of user ${name}. The static password still works.` : `User ${name} removed.`
-  )
+  if (done !== undefined) print(`User ${name} removed.`)
   return 0
 }

@@ -1,6 +1,6 @@
 /**
  * DeleteAcls (key 31): deletes the ACLs that match the filters, in one command. Without an authorizer every filter gets
- * SECURITY_DISABLED.
+ * SECURITY_DISABLED. If a node's startup file lists one of the ACLs, every filter gets POLICY_VIOLATION.
  *
  * Versions: v1 pattern type (the oldest version that Kafka 4 supports); v2 flexible; v3 user resources.
  */
@@ -10,9 +10,10 @@ import {
   type DeleteAclsRequest,
   type DeleteAclsResponse
 } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
-import { matches } from "@chronik-effect/core/security/Acl.ts"
+import { aclKey, matches } from "@chronik-effect/core/security/Acl.ts"
 import { Effect, HashMap } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
+import { makeUndoCheck } from "../../access/Revocations.ts"
 import { proposeSecurity } from "../../access/SecurityChanges.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Handler } from "../request/Handler.ts"
@@ -21,6 +22,7 @@ import { fieldsOfAcl, filterOfFields, NO_AUTHORIZER, rejectUnknown } from "./Acl
 export const make = Effect.gen(function* () {
   const { authorizer } = yield* AccessControl
   const store = yield* MetadataStore
+  const undoneBy = yield* makeUndoCheck
   const handler: Handler<DeleteAclsRequest, DeleteAclsResponse> = {
     api: DeleteAclsApi,
     handle: ({ filters }) => {
@@ -49,9 +51,12 @@ export const make = Effect.gen(function* () {
       })
       const toDelete = [...new Set(found.flat())]
       if (toDelete.length === 0) return Effect.succeed(responseOf(ErrorCode.NONE, null))
-      return Effect.map(proposeSecurity(store, { _tag: "DeleteAcls", acls: toDelete }), ({ errorCode, message }) =>
-        responseOf(errorCode, message)
-      )
+      return Effect.gen(function* () {
+        const { errorCode, message } =
+          (yield* undoneBy(toDelete.map((acl) => ({ _tag: "RemoveAcl", aclKey: aclKey(acl) })))) ??
+          (yield* proposeSecurity(store, { _tag: "DeleteAcls", acls: toDelete }))
+        return responseOf(errorCode, message)
+      })
     }
   }
   return handler

@@ -6,7 +6,7 @@
  * The client sends the salted password. The handler derives the stored keys immediately, so the salted password never
  * reaches a log. The changes to one user are atomic. Unlike in Kafka, a request may change several mechanisms of one
  * user, as the examples for Kafka's tools do. Other nodes accept a new credential once they have applied it, shortly
- * after the response.
+ * after the response. A change that a node's settings or startup file would undo gets POLICY_VIOLATION.
  * @see KIP-554
  */
 
@@ -22,8 +22,10 @@ import {
   SCRAM_ITERATIONS_MIN,
   ScramMechanism
 } from "@chronik-effect/core/security/Credentials.ts"
+import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { credentialOfSalted } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import { Effect } from "effect"
+import { credentialChanges, makeUndoCheck } from "../../access/Revocations.ts"
 import { proposeSecurity } from "../../access/SecurityChanges.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Handler } from "../request/Handler.ts"
@@ -43,20 +45,25 @@ type Validated = Changes | Invalid
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
-  const apply = (user: string, validated: Validated): Effect.Effect<UserResponse> =>
-    "errorCode" in validated
-      ? Effect.succeed({ user, ...validated })
-      : Effect.map(
-          proposeSecurity(store, { _tag: "AlterScramCredentials", user, changes: validated }),
-          ({ errorCode, message }) => ({ user, errorCode, errorMessage: message })
-        )
+  const undoneBy = yield* makeUndoCheck
+  const apply = Effect.fnUntraced(function* (
+    user: string,
+    validated: Validated,
+    caller: Principal
+  ): Effect.fn.Return<UserResponse> {
+    if ("errorCode" in validated) return { user, ...validated }
+    const { errorCode, message } =
+      (yield* undoneBy(credentialChanges(user, validated), caller)) ??
+      (yield* proposeSecurity(store, { _tag: "AlterScramCredentials", user, changes: validated }))
+    return { user, errorCode, errorMessage: message }
+  })
   const handler: Handler<AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse> = {
     api: AlterUserScramCredentialsApi,
-    handle: (request) => {
+    handle: (request, { principal }) => {
       // Validate synchronously, because the request's bytes are released when this function returns.
       const validated = validateAll(request)
       return Effect.map(
-        Effect.forEach(validated, ([user, change]) => apply(user, change), { concurrency: "unbounded" }),
+        Effect.forEach(validated, ([user, change]) => apply(user, change, principal), { concurrency: "unbounded" }),
         (results) => ({ throttleTimeMs: 0, results })
       )
     }

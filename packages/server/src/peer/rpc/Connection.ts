@@ -161,6 +161,7 @@ export const acceptConnection = (
     NewTraces: to("NewTraces"),
     MetadataTimes: to("MetadataTimes"),
     OwnTraffic: to("OwnTraffic"),
+    CheckAccessChanges: to("CheckAccessChanges"),
     ArchivePollHome: to("ArchivePollHome"),
     ArchiveCut: to("ArchiveCut"),
     ArchiveUpload: to("ArchiveUpload"),

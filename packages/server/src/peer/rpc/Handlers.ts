@@ -26,6 +26,7 @@ const FIBERS = {
   NewTraces: TRACES,
   MetadataTimes: TRACES,
   OwnTraffic: { name: "throughput request", part: "admin", waits: {} },
+  CheckAccessChanges: { name: "revocation request", part: "peers", waits: {} },
   ArchivePollHome: ARCHIVE,
   ArchiveCut: ARCHIVE,
   ArchiveUpload: ARCHIVE,

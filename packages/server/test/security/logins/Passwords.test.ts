@@ -107,12 +107,6 @@ it("challenges an unknown user with a lasting salt of its own, and the most comm
   expect([x!.salt === again!.salt, x!.salt === y!.salt, x!.salt.length]).toEqual([true, false, known!.salt.length])
 })
 
-it("warns each time that a static user gets a stored password, which has no effect", async () => {
-  await using node = await startLoginNode()
-  for (const user of ["bob", "carol", "bob"]) await node.setPassword(user, "stored")
-  expect(node.log).toEqual(Array(2).fill(expect.stringContaining("bob")))
-})
-
 it("the nodes of a cluster give an unknown user the same salt, which depends on their secret", async () => {
   const salts: Array<string> = []
   for (const secret of [clusterSecret, clusterSecret, Buffer.from("the secret of another cluster")]) {
