@@ -109,7 +109,7 @@ export const ADMIN: ReadonlyArray<Flag> = [
   },
   {
     ...USER,
-    doc: "Authenticate as this user, whose ACLs then apply. The variable applies only if no admin key is found"
+    doc: "Authenticate as this user, whose ACLs then apply, instead of using the admin key"
   },
   PASSWORD_FILE,
   ...TOKEN_FLAGS,

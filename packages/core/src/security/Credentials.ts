@@ -43,10 +43,9 @@ export interface OtherLogin {
     | "oauth-login"
     | "certificate-login"
     | "anonymous-listener"
-    | "startup-file"
   /** Empty if it applies to the whole node. */
   readonly listener: string
-  /** The name of the config, the number of tokens, or the path of the file. */
+  /** The name of the config, or the number of tokens. */
   readonly detail: string
 }
 

@@ -13,17 +13,13 @@ type Where = {
   readonly details: ReadonlyArray<string>
 }
 type Each<Tag> = Tag extends string ? { readonly _tag: Tag } & Where : never
-export type LoginReason = Each<OtherLogin["kind"]>
+export type LoginReason = Each<Exclude<OtherLogin["kind"], "static-password">>
 
 const named = (noun: string, items: ReadonlyArray<string | number>): string =>
   `${noun}${items.length === 1 ? "" : "s"} ${items.join(", ")}`
 const place = ({ listeners, nodes }: Where): string => `the ${named("listener", listeners)} of ${named("node", nodes)}`
 
 const SENTENCES: Sentences<LoginReason> = {
-  "static-password": (reason) =>
-    `User ${reason.user} has a static password on ${place(reason)}. It keeps working, and a stored password does not ` +
-    `replace it. Change or remove it where ${reason.details[0]} comes from, such as KAFKA_CLIENT_USERS or a JAAS file, ` +
-    "and restart.",
   "plain-users-listed": (reason) =>
     `User ${reason.user} cannot use PLAIN on ${place(reason)}, because ${reason.details[0]} lists the users of PLAIN. ` +
     "Use SCRAM, or add the user to that list.",
@@ -36,19 +32,16 @@ const SENTENCES: Sentences<LoginReason> = {
   "certificate-login": (reason) =>
     `A client certificate that maps to ${reason.user} still logs in on ${place(reason)}. Remove the user's ACLs.`,
   "anonymous-listener": (reason) =>
-    `Clients need no login on ${place(reason)}, where they have the permissions of User:ANONYMOUS.`,
-  "startup-file": ({ user, details, nodes }) =>
-    `If ${details.join(" or ")} lists ${user}, the next start of ${named("node", nodes)} creates the user again. ` +
-    "Remove the user from that file."
+    `Clients need no login on ${place(reason)}, where they have the permissions of User:ANONYMOUS.`
 }
 
-/** Returns one notice for each user and kind. It leaves out the kinds of a newer release. */
+/** Returns one notice for each user and kind. It leaves out static passwords, and the kinds of other releases. */
 export function loginFindings(logins: ReadonlyArray<NodeLogin>): ReadonlyArray<Finding<LoginReason>> {
   const known = logins.filter(({ kind }) => Object.hasOwn(SENTENCES, kind))
   return Array.from(Map.groupBy(known, ({ kind, user }) => `${kind} ${user}`).values(), (group) => {
     const all = <A>(of: (login: NodeLogin) => A): Array<A> => [...new Set(group.map(of))].filter((one) => one !== "")
     return findingOf("notice", SENTENCES, {
-      _tag: group[0]!.kind,
+      _tag: group[0]!.kind as LoginReason["_tag"],
       user: group[0]!.user,
       nodes: all(({ node }) => node).sort((a, b) => a - b),
       listeners: all(({ listener }) => listener),

@@ -173,10 +173,7 @@ export const withWarnings = Effect.fnUntraced(function* <Handlers extends object
       // A change is the name of a call with the request of that call.
       const change = { ...request, call } as Change
       const findings = yield* withKind(change.call, (kind, target) => findingsOf(kind, target, change))
-      // A static password needs no confirmation, but the caller must learn that the change has not ended it.
-      const warnings = findings
-        .filter((one) => isWarning(one) || one.reason._tag === "static-password")
-        .map(({ message }) => message)
+      const warnings = findings.filter(isWarning).map(({ message }) => message)
       const result = yield* change.call === "resetGroup" ? reset(change, handler(request), findings) : handler(request)
       if (warnings.length === 0 || request?.dryRun) return result
       const [doubt, reasons] = [`The admin call ${call} may be a mistake.`, printable(warnings.join(" "))]
