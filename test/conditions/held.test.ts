@@ -111,7 +111,7 @@ it("accepts no job that could expire while an upgrade is held", async () => {
   await queue.close()
 })
 
-it("restores old jobs, and leaves the config out if the cluster cannot store it", async () => {
+it("restores old jobs, and keeps them without the config if the cluster cannot store it", async () => {
   await using source = new Site()
   await using older = new Site()
   using _gate = needingNextFormat()
@@ -125,8 +125,7 @@ it("restores old jobs, and leaves the config out if the cluster cannot store it"
   await source.run("restore", backup, "--topic", "jobs=copy")
   expect(await configsOf(source, "copy")).toEqual(KEEP)
 
-  const restore = (...flags: Array<string>) => commandLine("restore", backup, "-b", older.bootstrap, ...flags)
-  expect(await restore()).toMatchObject({ code: 1, stderr: expect.stringContaining("would delete right after") })
   const stderr = expect.stringContaining("does not get retention.unfinished=keep")
-  expect(await restore("--config", "retention.ms=-1")).toMatchObject({ code: 0, stderr })
+  expect(await commandLine("restore", backup, "-b", older.bootstrap)).toMatchObject({ code: 0, stderr })
+  expect(await configsOf(older, "jobs")).toEqual({ "retention.ms": "-1" })
 })

@@ -370,7 +370,7 @@ describe("backup", () => {
       }
       const stderr = expect.stringContaining(`behind an open transaction in ${topic}-0, at offset 0`)
       expect(await backup(topic, "--timeout", "2s")).toMatchObject({ code: 1, stderr })
-      expect(await restore(topic, "--verify-only")).toMatchObject({ code: 1 })
+      expect((await restore(topic, "--verify-only")).stderr).toContain("contains no backup")
       await on(source, (client) => open.end(client, false))
       expect([(await backup(topic)).code, (await restore(topic)).code]).toEqual([0, 0])
       expect((await contentOf(target, topic)).map(({ value }) => value)).toEqual(["a"])
