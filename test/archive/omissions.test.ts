@@ -182,7 +182,7 @@ test("a cluster's plan lists the users that were added after the point", async (
   await site.production.stop()
   await using restored = await site.restore()
   const bootstrap = `127.0.0.1:${Context.get(restored.services, KafkaListener).port}`
-  expect(await commandLine("user", "remove", "alice", "-b", bootstrap)).toMatchObject({ code: 0 })
+  expect(await commandLine("user", "remove", "alice", "--yes", "-b", bootstrap)).toMatchObject({ code: 0 })
   await write(restored, "b")
   expect((await site.outline()).omissions).toEqual([])
 })

@@ -316,7 +316,8 @@ describe("without a terminal", () => {
 
   it("a doubtful value that was confirmed once does not stop later runs of apply", async () => {
     const fileFor = (more: string): string => fileWith(`topics: {brief: {configs: {retention.ms: 30}}${more}}`)
-    expect(await run(`apply ${fileFor("")} --check`)).toMatchObject({ code: 1 })
+    const stderr = expect.stringContaining(UNCONFIRMED)
+    expect(await run(`apply ${fileFor("")} --check`)).toMatchObject({ code: 1, stderr })
     expect(await run(`apply ${fileFor("")} --yes`)).toMatchObject({ code: 0 })
     expect(await run(`apply ${fileFor(", added: {}")}`)).toMatchObject({ code: 0 })
   })

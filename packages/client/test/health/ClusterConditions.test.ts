@@ -219,7 +219,7 @@ it("lists the topics with few replicas once per number of replicas", () => {
 
 it("warns of a new topic with few replicas, unless the node is alone or the number is unknown", () => {
   const reason = { _tag: "few-replicas", topics: ["t"], replicas: 2, nodes: 2 } as const
-  expect(fewReplicasFindings("t", 2, 2)).toEqual([{ level: "warning", reason, message: conditionOf(reason).message }])
+  expect(fewReplicasFindings("t", 2, 2)).toEqual([{ level: "notice", reason, message: conditionOf(reason).message }])
   expect([fewReplicasFindings("t", 3, 3), fewReplicasFindings("t", 1, 1), fewReplicasFindings("t", 0, 3)]).toEqual([
     [],
     [],

@@ -168,6 +168,8 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
   const warnings = Object.entries(configsOf(configs)).flatMap(([name, text]) => unitFindings(name, text))
   const shown = plan?.findings ?? warnings
   const [acceptedConfigs, setAcceptedConfigs] = useState<string>()
+  const isAccepted = acceptedConfigs === configs
+  const accept = (isOn: boolean) => setAcceptedConfigs(isOn ? configs : undefined)
   const open = () => goTo("topics", topic)
   const create = () =>
     run(async () => {
@@ -199,7 +201,7 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
       action="Create"
       busy={busy}
       error={error}
-      ready={topic !== "" && (warnings.length === 0 || acceptedConfigs === configs)}
+      ready={topic !== "" && (warnings.length === 0 || isAccepted)}
       onAction={create}
       onClose={onClose}
     >
@@ -212,13 +214,7 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
       <div aria-live="polite" aria-busy={topic !== "" && !plan && !planError}>
         <Findings findings={shown} />
       </div>
-      {warnings.length > 0 && (
-        <Check
-          label="Continue despite the warning"
-          value={acceptedConfigs === configs}
-          onValue={(isOn) => setAcceptedConfigs(isOn ? configs : undefined)}
-        />
-      )}
+      {warnings.length > 0 && <Check label="Continue despite the warning" value={isAccepted} onValue={accept} />}
     </Dialog>
   )
 }

@@ -55,7 +55,7 @@ import { CONFIG_SENTENCES, topicWarnings, valueWarnings } from "./ConfigWarnings
 import { dependsOnIdle, lossEffect, onFollower, soonOf } from "./LossEffects.ts"
 import { type Affected, type Loss, lookAtLosses, type Preview, threatIn } from "./Losses.ts"
 import { lookAtReleases } from "./ReleasedRecords.ts"
-import { roleWarnings } from "./TopicRoles.ts"
+import { isKeyed, roleWarnings } from "./TopicRoles.ts"
 
 type Change = ChangeOf<"alterConfigs">
 
@@ -228,6 +228,13 @@ const followedBy = ({ topics = [] }: Seen, { kind, name }: Change): ReadonlySet<
       : []
   )
 
+/** A default is not aimed at an internal topic that loses nothing yet, and compaction is how some of them are kept. */
+function harmsState(loss: Loss, { kind }: Change): boolean {
+  const { topic, threat } = loss
+  if (kind === "broker" && lossEffect(loss).count === 0) return false
+  return threat.ms !== undefined || threat.bytes !== undefined || !isKeyed(topic)
+}
+
 function lossWarnings(seen: Seen, change: Change): ReadonlyArray<Finding> {
   const lost = [...seen.losses.map(lossEffect), ...seen.released].filter(({ count }) => count !== 0)
   const followed = followedBy(seen, change)
@@ -256,7 +263,7 @@ function lossWarnings(seen: Seen, change: Change): ReadonlyArray<Finding> {
     ...(seen.hasAllTopics ? noticesFrom : warningsFrom)(CONFIG_SENTENCES, [
       threat && { _tag: "default-deletes-records", deletes: threat.text }
     ]),
-    ...seen.losses.flatMap(({ topic }) => roleWarnings(topic)),
+    ...seen.losses.filter((loss) => harmsState(loss, change)).flatMap(({ topic }) => roleWarnings(topic)),
     ...unreadWarnings(seen.readers, seen.losses[0]?.expired ?? [])
   ]
 }

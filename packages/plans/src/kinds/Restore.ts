@@ -1,6 +1,6 @@
 /**
  * The plan of a restore: of topics from a backup or an archive, or of a whole cluster. Its observation is the restore's
- * own checks (`transfer/import/Outline.ts`). No restore asks a question, so its plan is performed at once, and has no basis.
+ * own checks (`transfer/import/Outline.ts`). No question follows the plan, so it is performed at once, and has no basis.
  */
 
 import { type Finding, findingOf, type Sentences, sentenceOf } from "@chronik-effect/core/model/Reason.ts"

@@ -19,6 +19,11 @@ export function stateIn(topic: string): readonly [holds: string, loss: string] |
   return role && LOSSES[role]
 }
 
+const KEYED: ReadonlyArray<TopicRole | undefined> = ["offsets", "transactions", "schemas"]
+
+/** Whether the newest record of each key is all that such a topic needs. */
+export const isKeyed = (topic: string): boolean => KEYED.includes(roleOf(topic))
+
 const SENTENCES: Sentences<{ readonly _tag: "internal-topic"; readonly topic: string }> = {
   "internal-topic": ({ topic }) => {
     const [holds, loss] = stateIn(topic)!

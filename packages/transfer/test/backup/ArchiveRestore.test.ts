@@ -204,7 +204,7 @@ it("finds the last point of a deleted topic, and takes over its empty successor"
   await archive.add([topicOf("gone", { topicId: "new" })])
   await on((client) => Admin.createTopic(client, { name: "gone", configs: new Map([["retention.bytes", "1"]]) }))
   const flags = ["--topic", "gone"]
-  expect(await restore(archive, ...flags, "--config", "retention.ms=5")).toEqual(failure("would delete right after"))
+  expect(await restore(archive, ...flags, "--config", "retention.ms=5ms")).toEqual(failure("would delete right after"))
   expect(await restore(archive, ...flags, "-r", "1")).toEqual(failure("its replication factor is 3, not 1"))
   expect(await restore(archive, ...flags)).toEqual({
     ...RESTORED,

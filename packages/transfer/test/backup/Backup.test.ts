@@ -786,7 +786,9 @@ describe("in a bucket", () => {
 it("restore checks the configs that it is given, as topic create does", async () => {
   await backedUp("checked")
   const configs = ["--config", "retention.ms=86400", "--config", "local.retention.ms=1000"]
-  const { code, stdout } = await restore("checked", ...configs, "--allow-expired", "--json")
+  const stderr = expect.stringMatching(/keeps records for only 1.4 minutes.*add --yes/s)
+  expect(await restore("checked", ...configs, "--allow-expired")).toMatchObject({ code: 1, stderr })
+  const { code, stdout } = await restore("checked", ...configs, "--allow-expired", "--json", "--yes")
   expect(code).toBe(0)
   const tags = JSON.parse(stdout).findings.map(({ reason }: { reason: { _tag: string } }) => reason._tag)
   expect(tags).toEqual(expect.arrayContaining(["retention-unit", "local-retention-without-tier"]))

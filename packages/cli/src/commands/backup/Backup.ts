@@ -1,6 +1,7 @@
 /** `backup` and `restore`: flags, the summary, and advice after a failure. The implementation is in `transfer/backup`. */
 
 import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
+import { messagesOf } from "@chronik-effect/core/model/Reason.ts"
 import { flagText } from "@chronik-effect/core/text/Command.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
@@ -20,6 +21,7 @@ import { StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { confirm, warnAbout } from "../../connect/Confirm.ts"
 import { fromTransfer, withClient } from "../../connect/WithClient.ts"
 import { printDryRun } from "../../render/dryRun.ts"
 import { type Summary, TerminalProgress } from "../../render/TerminalProgress.ts"
@@ -111,8 +113,11 @@ export function restore(parsed: Parsed): Promise<number> {
   const check = ["verify-only", "check-replace"].find((name) => isSet(parsed, name))
   if (check !== undefined && isSet(parsed, "dry-run")) throw usage(`Pass either --${check} or --dry-run.`)
   return runWithProgress(parsed, async (progress) => {
-    for (const [name, text] of typed)
-      for (const { message, reason } of unitFindings(name, text)) progress.warn(message, reason)
+    const findings = [...typed].flatMap(([name, text]) => unitFindings(name, text))
+    const plans = [{ effects: [], warnings: messagesOf(findings, "warning"), unknowns: [], findings }]
+    if (check !== undefined || isSet(parsed, "dry-run")) warnAbout(plans)
+    else await Effect.runPromise(confirm(parsed, plans))
+    progress.findings.push(...findings)
     if ((await runWithFiles(readManifest(directory))) === undefined && (await isArchive(directory))) {
       if (isSet(parsed, "check-replace")) throw usage(`--check-replace needs a backup, but ${directory} is an archive.`)
       return restoreArchive(parsed, directory, options, progress)

@@ -1,6 +1,6 @@
 /** Definitions of `backup` and `restore`. */
 import type { Command, Flag } from "../../args/Command.ts"
-import { CLUSTER, JSON_OUTPUT } from "../../connect/ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, YES } from "../../connect/ClientFlags.ts"
 
 const LOCATION = [{ name: "location", doc: "A directory, or s3://BUCKET/PREFIX" }] as const
 
@@ -92,11 +92,12 @@ export const restore: Command = {
       name: "allow-unprotected",
       doc: "Restore even if every client could then read topics that the archive's ACLs protect"
     },
+    YES,
     ...COMMON
   ],
   flagGroups: {
     Flags: "topic at skip-groups dry-run quiet json",
-    "Restored topics": "replication-factor config unset allow-expired allow-unprotected",
+    "Restored topics": "replication-factor config unset allow-expired allow-unprotected yes",
     Checks: "verify-only check-replace",
     Repairs: "timeline skip-damaged"
   },

@@ -1,4 +1,4 @@
-/** Shows the plan of `restore`, and performs it. The command asks no question, because it overwrites no record. */
+/** Shows the plan of `restore`, and performs it. The plan causes no question, because a restore overwrites no record. */
 import { planRestore, type RestoreChange } from "@chronik-effect/plans/kinds/Restore.ts"
 import type { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { CheckedRestore } from "@chronik-effect/transfer/import/Outline.ts"
