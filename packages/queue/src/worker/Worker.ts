@@ -1,8 +1,7 @@
 /** The life of a worker: it prepares its group and topics, joins the group, runs jobs and stops. */
 
 import { needing } from "@chronik-effect/client/admin/Denials.ts"
-import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type Doing, grantsOf } from "@chronik-effect/client/jobs/TaskAdvice.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
@@ -16,11 +15,10 @@ import { currentContext, type InContext, releaseRunningHook } from "../api/Conte
 import { CONTROL } from "../api/Control.ts"
 import { Hooks, type WorkerOptions } from "../api/Hooks.ts"
 import { QueueError } from "../api/QueueError.ts"
-import { advised, configError, queueErrorOf } from "../api/Reports.ts"
+import { advised, queueErrorOf } from "../api/Reports.ts"
 import type { Handler, Job, WorkOptions } from "../api/Types.ts"
 import type { Delays } from "../mover/Delays.ts"
-import { type DeadLetters, prepareDeadLetters } from "./DeadLetterSetup.ts"
-import { DEFAULT_RULES, type GroupRules, prepareGroup } from "./GroupSetup.ts"
+import { prepareAgain, prepareWorker, requireKeptJobs } from "./Preparation.ts"
 import { retryPolicyOf } from "./Retry.ts"
 import { RetryTopics } from "./RetryTopics.ts"
 import { Runner, type RunnerContext } from "./Runner.ts"
@@ -29,11 +27,6 @@ import type { TopicLookups } from "./TopicLookups.ts"
 const UNSEEN_DEATHS =
   "onDead misses the jobs that reach the group's delivery limit, because this worker can neither read that limit nor " +
   "store retries. Set retry.attempts to the limit, which is 5 by default."
-
-interface Prepared {
-  readonly deadLetters: DeadLetters
-  readonly rules: GroupRules
-}
 
 export class JobWorker<T> {
   readonly #topic: string
@@ -127,34 +120,10 @@ export class JobWorker<T> {
       const onName = (name: string): void => {
         doing = { ...doing, deadLetter: name }
       }
-      const keep = keepUnfinished(client, { name: topic, isOperators: !configureGroup })
-      const prepare = (shareVersion: number): Effect.Effect<Prepared, ClientError | QueueError> =>
-        Effect.all({
-          deadLetters: prepareDeadLetters({
-            client,
-            shareVersion,
-            topic,
-            group,
-            wanted,
-            configureGroup,
-            warn,
-            scope,
-            onName
-          }),
-          rules: configureGroup ? prepareGroup(client, group) : Effect.succeed(DEFAULT_RULES)
-        }).pipe(Effect.mapError((error) => advised(doing, error)))
-      const { deadLetters, rules } = yield* prepare(shareVersion)
-      if (!hasJobRetention)
-        yield* Effect.mapError(keep, (error) =>
-          error.retriable ? error : configError("The worker cannot start", error)
-        )
+      const request = { client, shareVersion, topic, group, wanted, configureGroup, warn, scope, onName }
+      const { deadLetters, rules } = yield* Effect.mapError(prepareWorker(request), (error) => advised(doing, error))
+      if (!hasJobRetention) yield* requireKeptJobs(request)
       const isPulled = this.#options[CONTROL]?.onPull !== undefined
-      // A broker that was reset has also lost the group's configs, so the worker takes no job until they are back.
-      const onRecreated = shareVersionOf(client).pipe(
-        Effect.flatMap(prepare),
-        Effect.mapError((error) => (error instanceof ClientError ? error : clientError("unsupported", error.message))),
-        Effect.andThen(keep.pipe(recover(onError)))
-      )
       const consumer = yield* makeShareConsumer(client, {
         group,
         topic,
@@ -165,7 +134,7 @@ export class JobWorker<T> {
         takesSurplus: rules.renew && !isPulled,
         hasFreshMetadata: true,
         onAcquired: (deliveries) => this.#runner?.arrived(deliveries),
-        onRecreated,
+        onRecreated: prepareAgain(request, onError),
         onError
       }).pipe(working)
       hasJoined = true
