@@ -50,7 +50,10 @@ export const startNode = async (image: DiskMemory.MemoryImage, dataDir: string) 
     directBytesMin: DIRECT_BYTES,
     shutdown: { drainMs: 0, lingerMs: 0 }
   }
-  const broker = new Map([["transaction.state.log.num.partitions", "1"]])
+  const broker = new Map([
+    ["transaction.state.log.num.partitions", "1"],
+    ["authorizer.class.name", ""]
+  ])
   const values = { ...defaultNodeConfig, kafkaPort: 0, dataDir, broker, logLevel: "error" as const }
   const node = Layer.unwrap(Effect.map(NodeConfig, (config) => layerStandaloneNode(config, platform))).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),

@@ -53,7 +53,10 @@ class RestoreScene extends Scene {
     const node = this.cluster.node(id)
     this.cluster.onExit = (_, reason) => void this.exits.push(reason)
     if (node.up) node.crash("lost")
-    node.settings = { ...(restore && { restore }), ...(this.archive && { archive: this.archive.location }) }
+    node.settings = {
+      ...(restore && { restore }),
+      ...(this.archive ? { archive: this.archive.location } : { isArchiveOff: true })
+    }
     node.sizes = {
       ...node.sizes,
       objectStore: (at) =>
@@ -106,7 +109,11 @@ class RestoreScene extends Scene {
 const play = (nodes: number, steps: (scene: RestoreScene) => void, broker: Record<string, string> = {}): void =>
   ServerCluster.simulated(() => {
     takeRan()
-    const scene = new RestoreScene(nodes, undefined, [], { "offsets.retention.check.interval.ms": "500", ...broker })
+    const scene = new RestoreScene(nodes, undefined, [], {
+      "offsets.retention.check.interval.ms": "500",
+      "authorizer.class.name": "",
+      ...broker
+    })
     steps(scene)
     expect(scene.cluster.complaints).toEqual([])
   })

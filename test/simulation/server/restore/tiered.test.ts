@@ -63,7 +63,10 @@ const play = (nodes: number, steps: (scene: Scene) => void) => {
 const restart = ({ cluster }: Scene, from: MemoryStore | undefined, archive: MemoryStore | undefined) => {
   for (const node of cluster.nodes) {
     if (node.up) node.crash("lost")
-    node.settings = { ...(from && { restore: { from: from.location } }), ...(archive && { archive: archive.location }) }
+    node.settings = {
+      ...(from && { restore: { from: from.location } }),
+      ...(archive ? { archive: archive.location } : { isArchiveOff: true })
+    }
     node.sizes = { ...node.sizes, objectStore: (at) => (at === from?.location ? from : archive!) }
     node.archiveTuning = { ...node.archiveTuning, packBytes: 256 * 1024 }
     node.hasTimeServer = true
