@@ -17,6 +17,8 @@ it.each([1, 3])("%i nodes forget idle producers, and only those", (nodes) => {
     scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1 }))
     const ids = scene.cluster.nodes.map(({ node }) => node)
     scene.until("all replicas exist", () => ids.every((node) => scene.partition(node, TOPIC) !== undefined))
+    // Until the controller has confirmed a heartbeat, a leader hides its rejections behind NOT_LEADER_OR_FOLLOWER.
+    scene.pass(2_000)
     const storeOf = (node: number) => scene.partition(node, TOPIC)!.store
     for (const node of ids) Object.assign(storeOf(node).context.producerBudget, { max: BUDGET })
     const send = (producerId: number, baseSequence = 0) => {
