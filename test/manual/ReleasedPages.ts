@@ -3,7 +3,7 @@ import type { Step } from "./Page.ts"
 
 /** The steps that look like mistakes, and to which the upgrade step adds `--yes`. */
 const NEEDS_YES =
-  /chronik-effect topic (alter emails .*--unset import\.source|delete (audit|orders(-trial)? -b \$SOURCE))(?!.*--yes)/g
+  /chronik-effect topic (alter emails .*--unset import\.source|delete (audit|orders(-trial)? -b \$(SOURCE|TARGET)))(?!.*--yes)/g
 
 /** A later release may add lines after the output that a page waits for. */
 export function asReleased(given: Step): Step {
