@@ -23,7 +23,7 @@ applyJob:
   secrets: []
   # Also deletes what the document does not list. It needs allowDeletion, and the document as text.
   prune: false
-  # Confirms changes that delete something, such as a shorter retention. Otherwise the Job fails without a change.
+  # Confirms changes that delete something or look like a mistake. Otherwise the Job fails without a change.
   allowDeletion: false
 
 image:

@@ -47,7 +47,7 @@ it.each([
   const ended = spawnSync("sh", [join(FILES, "start.sh")], { encoding: "utf8", env: { ...pod, ...logins, ...paths } })
   expect(ended).toMatchObject(
     starts
-      ? { status: 0, stdout: expect.stringContaining("serve") }
+      ? { status: 0, stdout: expect.stringMatching(/^serve$/m) }
       : { status: 1, stdout: "", stderr: expect.stringContaining("set auth.enabled=false") }
   )
 })
