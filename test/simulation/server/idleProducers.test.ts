@@ -17,8 +17,6 @@ it.each([1, 3])("%i nodes forget idle producers, and only those", (nodes) => {
     scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1 }))
     const ids = scene.cluster.nodes.map(({ node }) => node)
     scene.until("all replicas exist", () => ids.every((node) => scene.partition(node, TOPIC) !== undefined))
-    // Until the controller has confirmed a heartbeat, a leader hides its rejections behind NOT_LEADER_OR_FOLLOWER.
-    scene.pass(2_000)
     const storeOf = (node: number) => scene.partition(node, TOPIC)!.store
     for (const node of ids) Object.assign(storeOf(node).context.producerBudget, { max: BUDGET })
     const send = (producerId: number, baseSequence = 0) => {
@@ -38,7 +36,14 @@ it.each([1, 3])("%i nodes forget idle producers, and only those", (nodes) => {
       return responses[0]!.partitionResponses[0]!
     }
     for (let id = 0; id < BUDGET; id++) expect(send(id).baseOffset).toBe(id)
-    expect(send(100).errorCode).toBe(ErrorCode.POLICY_VIOLATION)
+    // Between two heartbeats, a leader may doubt its state, and then has the client retry.
+    const codes = Array.from({ length: 5 }, () => {
+      scene.pass(10)
+      return send(100).errorCode
+    })
+    expect(new Set(codes).difference(new Set([ErrorCode.NOT_LEADER_OR_FOLLOWER]))).toEqual(
+      new Set([ErrorCode.POLICY_VIOLATION])
+    )
     scene.pass(IDLE_MS / 2)
     expect(scene.ask("the health", clusterHealth).warnings).toContainEqual(
       expect.stringContaining(`Topic ${TOPIC} has the most producer states (${BUDGET})`)
