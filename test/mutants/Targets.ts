@@ -64,6 +64,10 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     },
     tests: ["packages/server/test/access/Acls.test.ts"]
   },
+  revocations: {
+    sources: ["packages/server/src/security/Revocations.ts", "packages/cli/src/commands/serve/StartupEntries.ts"],
+    tests: ["test/security/{revocations,otherLogins}.test.ts"]
+  },
   audit: {
     sources: ["packages/server/src/{access/Audit,admin/handlers/AuditedCalls,handlers/produce/MarkAudit}.ts"],
     tests: ["packages/server/test/access/Audit.test.ts"]

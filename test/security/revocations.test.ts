@@ -55,7 +55,9 @@ it("rejects a removal from every client, until the entry has left the file", asy
     operation: AclOperationTypes.ANY,
     permissionType: AclPermissionTypes.ANY
   }
-  await expect(kafkaJs.deleteAcls({ filters: [everyAcl] }).finally(kafkaJs.disconnect)).rejects.toThrow()
+  await expect(kafkaJs.deleteAcls({ filters: [everyAcl] }).finally(kafkaJs.disconnect)).rejects.toMatchObject({
+    type: "POLICY_VIOLATION"
+  })
   expect([await admin.acls(), await admin.users()]).toMatchObject([{ length: 1 }, { length: 1 }])
 
   write(site, "kafka.yaml", TOPICS)

@@ -11,16 +11,23 @@ import { decodePendingUser, warningFile } from "@chronik-effect/core/security/Pe
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Cause, Effect, Queue } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
-import { credentialChanges, makeUndoCheck } from "../access/Revocations.ts"
 import { logAssertion } from "../actor/Assertions.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { Disk, DiskError, readWhole, writeWhole } from "../io/disk/Disk.ts"
 import { watchFolder } from "../io/disk/FolderWatch.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { deriveConditions } from "../observe/NodeHealth.ts"
+import { credentialChanges, makeUndoCheck } from "./Revocations.ts"
 
 const _tag = "user-import-failing"
 type ImportFailure = ReasonOf<NodeReason, typeof _tag>
+
+const FIBER = {
+  name: "user import",
+  part: "clients",
+  waits: { queue: "a user file in the data directory" },
+  restart: withBackoff
+} as const
 
 export const importUsers = Effect.fnUntraced(function* (directory: string) {
   const disk = yield* Disk
@@ -39,24 +46,26 @@ export const importUsers = Effect.fnUntraced(function* (directory: string) {
       return isNew ? Effect.logWarning(conditionOf(failure).message) : Effect.void
     })
   const failWatch = (cause: string): Effect.Effect<void> => fail({ _tag, path: folder, state: "unwatched", cause })
+  const finish = (path: string, log: Effect.Effect<void>): Effect.Effect<void> => {
+    disk.remove(path)
+    failures.delete(path)
+    return log
+  }
 
   const importFile = Effect.fnUntraced(function* (path: string) {
     const found = decodePendingUser(new TextDecoder().decode(readWhole(disk, path)))
     if (found === undefined) return yield* fail({ _tag, path, state: "invalid" })
     const changes = found.credentials.map(({ mechanism, ...credential }) => ({ mechanism, credential }))
     const rejection = (yield* undoneBy(credentialChanges(found.user, changes)))?.message
-    if (rejection) writeWhole(disk, folder, warningFile(found.user), new TextEncoder().encode(rejection))
-    else {
-      const result = yield* store.propose({ _tag: "AlterScramCredentials", user: found.user, changes })
-      if (result._tag === "Rejected") return yield* fail({ _tag, path, state: "failed", cause: result.message })
-      audit?.logChange(audit.node, "AlterUserScramCredentials", `${found.user} (from the data directory)`, "done")
+    if (rejection) {
+      writeWhole(disk, folder, warningFile(found.user), new TextEncoder().encode(rejection))
+      return yield* finish(path, Effect.logWarning(`Discarded ${path}. ${rejection}`))
     }
+    const result = yield* store.propose({ _tag: "AlterScramCredentials", user: found.user, changes })
+    if (result._tag === "Rejected") return yield* fail({ _tag, path, state: "failed", cause: result.message })
+    audit?.logChange(audit.node, "AlterUserScramCredentials", `${found.user} (from the data directory)`, "done")
     // Delete the file only after the change is in the log. After a crash in between, the user is imported again.
-    disk.remove(path)
-    failures.delete(path)
-    yield* rejection
-      ? Effect.logWarning(`Discarded ${path}. ${rejection}`)
-      : Effect.logInfo(`Imported the user ${found.user} from ${folder}.`)
+    yield* finish(path, Effect.logInfo(`Imported the user ${found.user} from ${folder}.`))
   })
 
   const importAll = Effect.gen(function* () {
@@ -83,13 +92,5 @@ export const importUsers = Effect.fnUntraced(function* (directory: string) {
     (reason) => void run(failWatch(reason))
   )
   yield* importAll
-  yield* supervise(
-    {
-      name: "user import",
-      part: "clients",
-      waits: { queue: "a user file in the data directory" },
-      restart: withBackoff
-    },
-    Effect.forever(Effect.andThen(Queue.take(changes), importAll))
-  )
+  yield* supervise(FIBER, Effect.forever(Effect.andThen(Queue.take(changes), importAll)))
 })

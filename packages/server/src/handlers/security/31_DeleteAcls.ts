@@ -13,9 +13,9 @@ import {
 import { aclKey, matches } from "@chronik-effect/core/security/Acl.ts"
 import { Effect, HashMap } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
-import { makeUndoCheck } from "../../access/Revocations.ts"
 import { proposeSecurity } from "../../access/SecurityChanges.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { makeUndoCheck } from "../../security/Revocations.ts"
 import type { Handler } from "../request/Handler.ts"
 import { fieldsOfAcl, filterOfFields, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 

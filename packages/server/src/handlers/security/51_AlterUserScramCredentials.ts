@@ -25,9 +25,9 @@ import {
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { credentialOfSalted } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import { Effect } from "effect"
-import { credentialChanges, makeUndoCheck } from "../../access/Revocations.ts"
 import { proposeSecurity } from "../../access/SecurityChanges.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { credentialChanges, makeUndoCheck } from "../../security/Revocations.ts"
 import type { Handler } from "../request/Handler.ts"
 
 type Upsertion = AlterUserScramCredentialsRequest["upsertions"][number]

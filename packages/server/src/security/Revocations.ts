@@ -12,12 +12,12 @@ import { NODE, type Principal } from "@chronik-effect/core/security/Principal.ts
 import { fileSalt, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
 import { Effect } from "effect"
+import type { ProposalResult } from "../access/SecurityChanges.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { StartupEntries } from "../config/NodeSettings.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { ClusterPeers, REQUEST_TIMEOUT_MS } from "../peer/PeerRpc.ts"
-import { otherLogins } from "../security/OtherLogins.ts"
-import type { ProposalResult } from "./SecurityChanges.ts"
+import { otherLogins } from "./OtherLogins.ts"
 
 type Changes = ReadonlyArray<AccessChange>
 type SetCredential = Extract<AccessChange, { readonly _tag: "SetCredential" }>
