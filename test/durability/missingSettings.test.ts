@@ -119,13 +119,16 @@ describe("a start", () => {
     await expect(site.start({ nodeId: 3 })).rejects.toThrow(LOST_YEAR)
   })
 
-  it("of a second node costs the first one no quorum, and makes it a voter once it succeeds", async () => {
+  it("of a second node costs the first one neither its quorum nor its new topics, and makes it a voter once it succeeds", async () => {
     await using site = new Site()
     await site.startCluster(1, () => YEAR)
     await recorded(site)
     await site.node().admin.addNode({ node: 2 })
     await expect(site.join({ nodeId: 2 })).rejects.toThrow(LOST_YEAR)
-    await site.node().admin.createTopic({ topic: "orders", replicationFactor: 1 })
+    const { admin } = site.node()
+    await expect.poll(async () => (await admin.cluster()).nodes.map(({ alive }) => alive)).toEqual([true, false])
+    await admin.createTopic({ topic: "orders" })
+    await admin.produce({ topic: "orders", records: [{ value: "book" }] })
     await site.start({ nodeId: 2, ...YEAR })
     const log = Context.getUnsafe(site.node().services, MetadataStore).shared!.log
     await expect.poll(() => log.configuration().voters).toHaveLength(2)
@@ -152,6 +155,26 @@ describe("a restore", () => {
     ])
     await expect(site.start({ ...secured, restore })).rejects.toThrow(/^The data was kept in an archive/)
     await site.start({ ...secured, restore, archive })
+    expect(await valuesIn(site)).toEqual(["book"])
+  })
+
+  it.for([1, 2, 3])("checks node %i, whichever node does the work", async (careless) => {
+    await using source = new Site()
+    const archive = join(source.folder, "archive")
+    await runOnce(source, { config: KEPT, archive })
+    await using site = new Site()
+    await site.planCluster(3)
+    const starts = [1, 2, 3].map((nodeId) =>
+      site.start({
+        nodeId,
+        restore: { from: archive },
+        isArchiveOff: true,
+        config: nodeId === careless ? {} : KEPT
+      })
+    )
+    await expect(starts[careless - 1]).rejects.toThrow("offsets.retention.minutes=525600")
+    await site.start({ nodeId: careless, restore: { from: archive }, isArchiveOff: true, config: KEPT })
+    await Promise.allSettled(starts)
     expect(await valuesIn(site)).toEqual(["book"])
   })
 

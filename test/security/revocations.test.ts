@@ -102,7 +102,7 @@ it("does not start with a file whose password a static one would override", asyn
   await startAs("first")
 })
 
-it("asks the other nodes, but lets one start with a newer file, and waits for none that is down", async () => {
+it("asks the other nodes, but lets one start with a newer file", async () => {
   await using site = new Site()
   const path = fileIn(site)
   await site.planCluster(3)
@@ -117,4 +117,18 @@ it("asks the other nodes, but lets one start with a newer file, and waits for no
   await expect(admin.deleteAcls({ acls })).rejects.toThrow("the next start of node 3")
   await site.shutDown(3)
   expect(await admin.deleteAcls({ acls })).toHaveLength(1)
+})
+
+it("rejects a revocation while a node with a startup file is down", async () => {
+  await using site = new Site()
+  const path = fileIn(site)
+  await site.planCluster(3)
+  await Promise.all([1, 2, 3].map((nodeId) => startWith(site, path, { nodeId, config: OPEN })))
+  const { admin } = site.node(1)
+  const acls = await admin.acls()
+  await site.shutDown(3)
+  writeFileSync(path, "topics: { orders: {} }")
+  await expect(admin.deleteAcls({ acls })).rejects.toThrow("Node 3 is down or runs an older release")
+  await startWith(site, path, { nodeId: 3, config: OPEN })
+  await vi.waitFor(async () => expect(await admin.deleteAcls({ acls })).toHaveLength(1), 60_000)
 })

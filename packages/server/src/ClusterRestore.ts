@@ -30,7 +30,7 @@ export const restoreLayers = (
       yield* watchRestore((hasBegun) => hasBegun && disconnectAll())
       if (restore === undefined && !isRestoring((yield* MetadataStore).image())) return
       yield* (yield* load(code)).completeRestore(host)
-      // Only the node that has restored the ACLs has checked its settings against them.
+      // A node without the setting has not read the point, and learns of its ACLs only now.
       yield* checkProtection
     })
   ).pipe(Layer.provide(layerDevWarnings(dev)))

@@ -21,7 +21,7 @@ export function readListeners(text: string, where: string): Pick<NodeSettings, "
     if (/^advertised$/i.test(name) && last !== undefined) last.advertised = advertisedOf(value, where)
     else if (/^protocol$/i.test(name) && last !== undefined) last.protocol = protocolOf(value, where)
     else listeners.push(listenerOf(name.toUpperCase(), value, where))
-    if (/^protocol$/i.test(name) || isSecurityProtocol(name.toUpperCase())) statedProtocols.push(listeners.at(-1)!.name)
+    if (/^protocol$/i.test(name) && last !== undefined) statedProtocols.push(listeners.at(-1)!.name)
   }
   return { listeners, statedProtocols }
 }

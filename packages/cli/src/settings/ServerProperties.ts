@@ -37,7 +37,6 @@ function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string,
     if (keys.has("listeners")) {
       draft.host = first!.host
       draft.kafkaPort = first!.port
-      draft.statedProtocols = [DEFAULT_LISTENER]
       for (const setting of ["host", "kafka-port"]) origins.set(setting, all.get("listeners")!.origin)
     }
     if (first!.advertised !== undefined) {

@@ -36,7 +36,12 @@ export interface Stored {
   readonly hasArchive: boolean
 }
 
-const RECORDED: ReadonlySet<string> = new Set([AUTHORIZER, ...KEEPING_CONFIGS.flatMap(({ names }) => names)])
+const LISTENER_CONFIGS = ["listeners", "listener.security.protocol.map"]
+const RECORDED: ReadonlySet<string> = new Set([
+  AUTHORIZER,
+  ...LISTENER_CONFIGS,
+  ...KEEPING_CONFIGS.flatMap(({ names }) => names)
+])
 
 export const protectionOf = ({ broker, listeners, archive }: Start): Protection => ({
   configs: Object.fromEntries([...RECORDED].flatMap((name) => staticEntry(broker, name))),
@@ -63,6 +68,9 @@ export const isUnchecked = (image: MetadataImage, { node, directoryId }: Member)
   image.format >= VARIABLES.protection.firstFormat &&
   VARIABLES.protection.read(image, String(node))?.directoryId !== directoryId
 
+export const hasNeverStarted = (image: MetadataImage, node: number): boolean =>
+  image.format >= VARIABLES.protection.firstFormat && !VARIABLES.protection.isSet(image, String(node))
+
 /** Returns what a registered node must match. */
 export const storedFor = (image: MetadataImage, node: number, directoryId: string): Stored => {
   const own = VARIABLES.protection.read(image, String(node))
@@ -81,7 +89,7 @@ export const storedInArchive = (records: ReadonlyArray<Protection>, hasAcls: boo
     ...record,
     configs: Object.fromEntries(
       Object.entries(record.configs).filter(([name]) =>
-        [AUTHORIZER, OFFSETS_RETENTION, ARCHIVE_RETENTION, "log.cleaner.enable"].includes(name)
+        [AUTHORIZER, ...LISTENER_CONFIGS, OFFSETS_RETENTION, ARCHIVE_RETENTION, "log.cleaner.enable"].includes(name)
       )
     )
   })),
@@ -89,17 +97,21 @@ export const storedInArchive = (records: ReadonlyArray<Protection>, hasAcls: boo
   hasArchive: true
 })
 
-/** One name that has kept its value is no statement: it may have stood behind a name that takes precedence. */
-function missingConfigs({ configs }: Protection, { broker, archive }: Start): ReadonlyArray<string> {
+/** A config that has kept its value is no statement, because it may have stood behind one that is now missing. */
+const hasNewValue = ({ configs }: Protection, { staticValues }: BrokerConfig, names: ReadonlyArray<string>): boolean =>
+  names.some((name) => staticValues.has(name) && staticValues.get(name) !== configs[name])
+
+function missingConfigs(record: Protection, { broker, archive }: Start): ReadonlyArray<string> {
   const before = new BrokerConfig(
     broker.profile,
-    new Map(Object.entries(configs)),
+    new Map(Object.entries(record.configs)),
     broker.dynamicDefault,
     broker.dynamicOwn
   )
-  const isStated = (name: string): boolean => (broker.staticValues.get(name) ?? configs[name]) !== configs[name]
   return loweredConfigs(before, broker)
-    .filter(({ names }) => !names.some(isStated) && (archive === "on" || !names.includes(ARCHIVE_RETENTION)))
+    .filter(
+      ({ names }) => !hasNewValue(record, broker, names) && (archive === "on" || !names.includes(ARCHIVE_RETENTION))
+    )
     .map(({ names: [name], valueOn, deleted }) => {
       const lower = valueOn(broker)
       return (
@@ -109,13 +121,15 @@ function missingConfigs({ configs }: Protection, { broker, archive }: Start): Re
     })
 }
 
-const missingLogins = ({ hasLogins, openListeners }: Protection, { listeners }: Start): ReadonlyArray<string> =>
-  listeners.flatMap(({ name, open }) =>
-    !hasLogins || open === undefined || open.isStated || openListeners.includes(name)
+function missingLogins(record: Protection, { broker, listeners }: Start): ReadonlyArray<string> {
+  if (!record.hasLogins || hasNewValue(record, broker, LISTENER_CONFIGS)) return []
+  return listeners.flatMap(({ name, open }) =>
+    open === undefined || open.isStated || record.openListeners.includes(name)
       ? []
       : `The data was protected by logins, but the listener ${name} would ask for none. Set the listeners and their ` +
         `logins again, or confirm the change with ${open.setting}.`
   )
+}
 
 const NO_AUTHORIZER =
   `The data was protected by ACLs, but without an authorizer every client could read and delete it. Set ${AUTHORIZER}=standard ` +

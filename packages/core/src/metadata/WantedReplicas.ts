@@ -15,6 +15,7 @@ import { booleanOf } from "../config/ConfigDefinition.ts"
 import { SCHEMAS_TOPIC } from "../model/TopicRoles.ts"
 import { type AlterConfigs, ConfigOp, ConfigResource } from "./Command.ts"
 import type { MetadataImage, TopicImage } from "./MetadataImage.ts"
+import { hasNeverStarted } from "./Protection.ts"
 import { SAFE_REPLICAS } from "./Replicas.ts"
 
 export { REPLICAS_CONFIG }
@@ -59,9 +60,11 @@ const commandOf = (resourceType: ConfigResource, resource: string, count: number
 export const wantedReplicasCommand = (topicId: string, count: number): AlterConfigs =>
   commandOf(ConfigResource.TOPIC, topicId, count)
 
-/** Returns a node's config in this cluster. A node that is down stays registered, so it does not lower the default. */
-export const configIn = ({ brokerConfigs, brokers }: MetadataImage, broker: BrokerConfig): BrokerConfig =>
-  broker.under(brokerConfigs, Math.min(brokers.size, SAFE_REPLICAS))
+/** Returns a node's config in this cluster. A node that is down counts for the default, unless it has never completed a start. */
+export const configIn = (image: MetadataImage, broker: BrokerConfig): BrokerConfig => {
+  const nodes = [...image.brokers.values()].filter(({ nodeId, fenced }) => !fenced || !hasNeverStarted(image, nodeId))
+  return broker.under(image.brokerConfigs, Math.min(nodes.length, SAFE_REPLICAS))
+}
 
 /** Returns the factor that a topic gets by default. Two replicas survive no failure, so such a topic awaits a third. */
 export const defaultReplicas = (broker: BrokerConfig): number => {

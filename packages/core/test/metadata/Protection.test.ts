@@ -69,6 +69,13 @@ describe("a listener without a login", () => {
     expect(count([closed("A"), open("B")], [open("C")])).toBe(1)
   })
 
+  it("is stated by a new value of Kafka's listener configs, but not by one that is left", () => {
+    const [MAP, LISTENERS] = ["listener.security.protocol.map", { listeners: "PLAINTEXT://:9092" }]
+    const before = startWith({ ...LISTENERS, [MAP]: "PLAINTEXT:SASL_PLAINTEXT" }, { listeners: [closed("PLAINTEXT")] })
+    const after = (configs: Configs) => problems(before, startWith(configs, { listeners: [open("PLAINTEXT")] })).length
+    expect([after(LISTENERS), after({ ...LISTENERS, [MAP]: "PLAINTEXT:PLAINTEXT" })]).toEqual([1, 0])
+  })
+
   it("is allowed if it is stated, had none before, or the node had no logins", () => {
     expect(count([closed("A")], [open("A", true)])).toBe(0)
     expect(count([closed("A"), open("B")], [open("B")])).toBe(0)

@@ -124,7 +124,7 @@ export interface NodeSettings {
   readonly advertised?: Advertised | undefined
   /** Several listeners, or one with its own protocol. Replaces `kafkaPort` and `advertised`. */
   readonly listeners?: ReadonlyArray<ListenerSetting> | undefined
-  /** The listeners whose protocol the operator has written, instead of leaving the default. */
+  /** The listeners whose protocol the operator has written in `--listener`. */
   readonly statedProtocols?: ReadonlyArray<string> | undefined
   /** The private key file for `ssl.keystore.location`. By default, the key is read from that same file. */
   readonly tlsKeyFile?: string | undefined

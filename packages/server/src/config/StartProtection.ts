@@ -12,7 +12,6 @@ function openingOf(listener: ListenerSetting, config: NodeConfigShape): StartLis
   const { name, host, port, protocol } = listener
   const { broker, isEmbedded, statedProtocols = [] } = config
   if (usesSasl(protocol) || clientAuthOf(broker, listener) === "required") return undefined
-  const hasProtocol = statedProtocols.includes(name) || broker.isSet("listeners")
   const authKey = listenerKey(name, CLIENT_AUTH)
   if (protocol === "SSL")
     return {
@@ -23,7 +22,7 @@ function openingOf(listener: ListenerSetting, config: NodeConfigShape): StartLis
   const setting = isEmbedded
     ? `the config listeners=PLAINTEXT://${address}`
     : flagText({ "--listener": `${name}=${address},protocol=PLAINTEXT` })
-  return { setting, isStated: hasProtocol }
+  return { setting, isStated: statedProtocols.includes(name) }
 }
 
 function archiveOf({ archive, isArchiveOff, broker, durability }: NodeConfigShape): Start["archive"] {
@@ -31,9 +30,9 @@ function archiveOf({ archive, isArchiveOff, broker, durability }: NodeConfigShap
   return isArchiveOff || durability === "ephemeral" ? "off" : "missing"
 }
 
-/** `broker` has the cluster's dynamic configs too. */
-export const startOf = (config: NodeConfigShape, broker: BrokerConfig): Start => ({
-  broker,
+/** `dynamic` supplies the cluster's dynamic configs. Its static ones have the addresses that the node has bound. */
+export const startOf = (config: NodeConfigShape, dynamic: BrokerConfig = config.broker): Start => ({
+  broker: config.broker.withDynamic(dynamic.dynamicDefault, dynamic.dynamicOwn),
   listeners: config.listeners.map((listener) => ({ name: listener.name, open: openingOf(listener, config) })),
   archive: archiveOf(config)
 })

@@ -97,7 +97,11 @@ export class State {
   readonly #spans: Spans
   readonly #formats: Formats
   #effective:
-    | { readonly from: MetadataImage["brokerConfigs"]; readonly nodes: number; readonly config: BrokerConfig }
+    | {
+        readonly from: MetadataImage["brokerConfigs"]
+        readonly brokers: MetadataImage["brokers"]
+        readonly config: BrokerConfig
+      }
     | undefined
   #listeners: ReadonlyArray<MetadataListener> = []
   #nextTicket = 0
@@ -324,8 +328,8 @@ export class State {
 
   brokerConfig(): BrokerConfig {
     const { brokerConfigs: from, brokers } = this.image
-    if (this.#effective?.from !== from || this.#effective.nodes !== brokers.size) {
-      this.#effective = { from, nodes: brokers.size, config: configIn(this.image, this.#config) }
+    if (this.#effective?.from !== from || this.#effective.brokers !== brokers) {
+      this.#effective = { from, brokers, config: configIn(this.image, this.#config) }
     }
     return this.#effective.config
   }

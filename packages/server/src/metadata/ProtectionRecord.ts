@@ -32,7 +32,7 @@ export const layerProtectionRecord: Layer.Layer<never, never, Node | Observabili
     const { nodeId, directoryId } = yield* NodeIdentity
     const metadata = yield* MetadataStore
     const { protection } = VARIABLES
-    const record = { directoryId, settings: protectionOf(startOf(config, config.broker)) }
+    const record = { directoryId, settings: protectionOf(startOf(config)) }
     const change = () => protection.change(metadata.image(), record, String(nodeId))
     const isRecorded = (): boolean => change().expected === change().value
     const write = Effect.gen(function* () {

@@ -46,11 +46,11 @@ import { restoreGroups, restoreRedrives } from "./Positions.ts"
 import { rejectedTopic, restoreFailed } from "./RestoreFailed.ts"
 import {
   bytesOfTopic,
-  checkSettings,
   type ReadAhead,
   type RestoredTopic,
   readAhead,
   readSource,
+  requireSettings,
   reviewRestore,
   type Site,
   type Source
@@ -275,8 +275,7 @@ export const restoreCluster = Effect.fn("Restore.cluster")(function* (store: Obj
   })
   const { stage } = planOf(metadata.image())!
   if (stage !== "topics") {
-    const obstacles = new Obstacles<Error>()
-    yield* Effect.andThen(checkSettings(state, obstacles), obstacles.requireNone)
+    yield* requireSettings(state)
     yield* Effect.logInfo("The restore continues where it was interrupted.")
     if (stage !== "state") yield* copy(yield* checkAgain(metadata, source, open))
     return yield* finish

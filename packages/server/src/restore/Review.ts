@@ -19,7 +19,7 @@ import { missingProtection, storedInArchive } from "@chronik-effect/core/metadat
 import { hasRecords, type Tier } from "@chronik-effect/core/metadata/Tiers.ts"
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { loadPoint } from "@chronik-effect/transfer/archive/LostEntries.ts"
-import type { Obstacles } from "@chronik-effect/transfer/errors/Obstacles.ts"
+import { Obstacles } from "@chronik-effect/transfer/errors/Obstacles.ts"
 import { TransferError } from "@chronik-effect/transfer/errors/TransferError.ts"
 import { readGroups } from "@chronik-effect/transfer/import/ArchivedGroups.ts"
 import { copyText } from "@chronik-effect/transfer/import/CopyReason.ts"
@@ -91,13 +91,13 @@ export const readSource = Effect.fnUntraced(function* (store: ObjectStore, { tim
 })
 
 /** Adds an obstacle for each missing setting that has protected the archived data. */
-export const checkSettings = Effect.fnUntraced(function* (
+const checkSettings = Effect.fnUntraced(function* (
   { acls, users, topics, protections = [] }: ClusterState,
   obstacles: Obstacles<Error>
 ) {
   const config = yield* NodeConfig
   const { broker, listeners } = config
-  const problems = missingProtection(storedInArchive(protections, acls.length > 0), startOf(config, broker))
+  const problems = missingProtection(storedInArchive(protections, acls.length > 0), startOf(config))
   for (const detail of problems) obstacles.add(restoreFailed({ _tag: "protection-missing", detail }))
   // A point from before data format 21 does not say whether its users had to log in.
   if (protections.length === 0 && users.length > 0 && !listeners.some(({ protocol }) => usesSasl(protocol)))
@@ -105,6 +105,12 @@ export const checkSettings = Effect.fnUntraced(function* (
   if (topics.some(({ name }) => name === SCHEMAS_TOPIC) && !broker.boolean("schema.registry.enable"))
     yield* Effect.logWarning("The archive has schemas. To serve them, start the nodes with --schema-registry.")
 })
+
+/** For a node that does not make the whole review. */
+export const requireSettings = (state: ClusterState): Effect.Effect<void, Error, NodeConfig> => {
+  const obstacles = new Obstacles<Error>()
+  return Effect.andThen(checkSettings(state, obstacles), obstacles.requireNone)
+}
 
 const reviewTopic = Effect.fnUntraced(function* (
   point: Point,

@@ -20,9 +20,10 @@ import { processEnvironment } from "../io/process/Environment.ts"
 import { MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
 import { BatchProposer } from "../replication/BatchProposer.ts"
 import { checkRestored, claim } from "./Claim.ts"
-import { type OpenStore, planOf, until, withReminder } from "./Plan.ts"
+import { type OpenStore, type Plan, planOf, until, withReminder } from "./Plan.ts"
 import { restoreCluster } from "./Restore.ts"
 import { asRestoreFailed, type RestoreFailed, restoreFailed } from "./RestoreFailed.ts"
+import { readSource, requireSettings } from "./Review.ts"
 import { FIRST_RETRIES, RETRIES } from "./Sharing.ts"
 
 export interface RestoreHost {
@@ -106,6 +107,17 @@ const withAdvice = (error: Error): RestoreFailed => {
   return asRestoreFailed(error, [`Cannot restore the cluster. ${error.message} ${advice}`])
 }
 
+/** A point that cannot be read stops the node that restores it, which then says what to do. */
+const checkOwnSettings = (store: ReturnType<OpenStore>, plan: Plan) =>
+  Effect.matchEffect(
+    Effect.flatMap(store, (opened) => readSource(opened, plan)),
+    {
+      onSuccess: ({ point }) => requireSettings(point.catalog.state),
+      onFailure: ({ message }) =>
+        Effect.logWarning(`Cannot compare this node's settings with the archive's. ${message}`)
+    }
+  )
+
 const complete = Effect.fnUntraced(function* (open: OpenStore) {
   const { nodeId, restore } = yield* NodeConfig
   const metadata = yield* MetadataStore
@@ -113,6 +125,7 @@ const complete = Effect.fnUntraced(function* (open: OpenStore) {
   const isUnfinished = plan !== undefined && isRestoring(metadata.image())
   if (isUnfinished) {
     if (plan.node !== nodeId) {
+      if (restore !== undefined) yield* checkOwnSettings(patiently(open)(restore.from), plan)
       yield* Effect.logInfo(
         `Node ${plan.node} is restoring the cluster from ${plan.from}. This node serves clients when it has finished. If node ${plan.node} stops, start it again.`
       )

@@ -1,17 +1,18 @@
 /**
  * Makes a revocation last, by rejecting a change of a user or an ACL that a node's settings or its startup file would undo.
  *
- * Each node has its own settings and file, so all are asked. A node that is down or runs 0.2.0 has no say, because
- * access must be revocable at any time.
+ * Each node has its own settings and file, so all are asked. In a cluster with startup files, a revocation needs every
+ * node's response.
  */
 import type { AlterScramCredentials } from "@chronik-effect/core/metadata/Command.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { AccessChange } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { staticPasswordIn } from "@chronik-effect/core/security/Credentials.ts"
 import { NODE, type Principal } from "@chronik-effect/core/security/Principal.ts"
 import { fileSalt, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
-import { Effect } from "effect"
+import { Effect, HashMap } from "effect"
 import type { ProposalResult } from "../access/SecurityChanges.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { StartupEntries } from "../config/NodeSettings.ts"
@@ -91,22 +92,32 @@ export const serveUndoChecks = Effect.gen(function* () {
   if (peers) yield* peers.rpc.serve("CheckAccessChanges", ({ changes, isStart }) => check(changes, isStart))
 })
 
+const revokes = (change: Changes[number], { scramUsers }: MetadataImage): boolean =>
+  change._tag === "RemoveAcl" || HashMap.has(scramUsers, change.user)
+
+const unasked = (node: number): string =>
+  `Node ${node} is down or runs an older release, so its startup file may still undo this change. Start, upgrade or ` +
+  "remove that node first. A deny ACL works at once."
+
 /** Returns the rejection of the changes, if a node would undo one of them. */
 export type UndoCheck = (changes: Changes, caller?: Principal) => Effect.Effect<ProposalResult | undefined>
 
 export const makeUndoCheck: Effect.Effect<UndoCheck, never, ClusterPeers | MetadataStore | NodeConfig> = Effect.gen(
   function* () {
     const [peers, check] = [yield* ClusterPeers, yield* makeOwnCheck]
-    const [{ nodeId }, { image }] = [yield* NodeConfig, yield* MetadataStore]
+    const [{ nodeId, gate }, { image }] = [yield* NodeConfig, yield* MetadataStore]
     const ask = (node: number, changes: Changes, isStart: boolean): Effect.Effect<string | null> => {
       if (node === nodeId || peers === undefined) return check(changes, isStart)
       return peers.rpc.call(node, "CheckAccessChanges", { changes, isStart }).pipe(
         Effect.timeout(REQUEST_TIMEOUT_MS),
         Effect.catch(({ message }) =>
-          Effect.as(
-            Effect.logWarning(`Could not ask node ${node} whether it would undo a change of access: ${message}`),
-            null
-          )
+          // The nodes of a cluster start alike, so the other node has a file if this one has.
+          gate !== undefined && !isStart && changes.some((one) => revokes(one, image()))
+            ? Effect.succeed(unasked(node))
+            : Effect.as(
+                Effect.logWarning(`Could not ask node ${node} whether it would undo a change of access: ${message}`),
+                null
+              )
         )
       )
     }
