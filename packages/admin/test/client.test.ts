@@ -8,7 +8,7 @@ import { FetchHttpClient, HttpClient } from "effect/http"
 import { RpcClient, RpcSerialization } from "effect/rpc"
 import { TestClock } from "effect/testing"
 import { CompressionTypes, Kafka, logLevel } from "kafkajs"
-import { afterAll, beforeAll, describe, expect, expectTypeOf, it, vi } from "vitest"
+import { afterAll, beforeAll, describe, expect, expectTypeOf, it } from "vitest"
 import type { AdminApi } from "../src/api/AdminApi.ts"
 import { queuedCall } from "../src/client/CallQueue.ts"
 import { AdminClient, AdminRpcs, AdminSchemas, NotFound, Unavailable } from "../src/index.ts"
@@ -325,15 +325,11 @@ it.each([
   [{ timeout: 5 }, 'Did you mean "timeoutMs"?'],
   [{ timeoutMs: Number.NaN }, "must be a positive number"],
   [{ user: "alice", password: undefined }, 'set both "user" and "password"'],
+  [{ user: "alice" }, 'set both "user" and "password"'],
+  [{ username: "alice", password: "secret" }, 'set both "user" and "password"'],
   [{ key: 7 }, '"key" must be a string']
 ])("rejects the options %j", async (options, reason) => {
   await expect(connectAdmin({ address: broker.admin, ...(options as object) }).status()).rejects.toThrow(reason)
-})
-
-it.each([{ user: "alice" }, { username: "alice", password: "secret" }])("warns that it ignores %j", async (options) => {
-  using warn = vi.spyOn(process, "emitWarning").mockReturnValue()
-  await connectAdmin({ address: broker.admin, ...options }).status()
-  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("no user's ACLs apply"))
 })
 
 it("queues the calls and streams of several clients while open streams take most of the node's limit", async () => {

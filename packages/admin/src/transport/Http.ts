@@ -33,7 +33,6 @@ const UNDEFINED_ADDRESS =
   "broker, use broker.adminClient. To use the default address, omit the option."
 const ADDRESS_WITH_USER =
   'The address contains a user name or a password. Remove it, and use the options "user" and "password", or "key".'
-const HALF_LOGIN = `chronik-effect: the admin client got only one of "user" and "password", so no user's ACLs apply. Set both.`
 const INVALID_ADDRESS =
   "The address must be one HOST:PORT, or an http:// or https:// URL without a query or a fragment."
 const INVALID_KEY = "The admin key contains a line break or another invalid character. It must be one line of text."
@@ -41,12 +40,9 @@ const INVALID_KEY = "The admin key contains a line break or another invalid char
 /** Reads an environment variable. An empty variable counts as unset, as does every variable outside Node. */
 export const variable = (name: string): string | undefined => globalThis.process?.env[name] || undefined
 
-const hasLogin = ({ key, user, password }: AdminOptions): boolean =>
+/** Half a login counts too, because it must not fall back to the node's key, which has every permission. */
+export const isUser = ({ key, user, password }: AdminOptions): boolean =>
   key === undefined && (user ?? password) !== undefined
-
-/** One of the two fields alone may be the program's own. An empty or undefined one must not fall back to the key. */
-export const isUser = (options: AdminOptions): boolean =>
-  hasLogin(options) && "user" in options && "password" in options
 
 const keyOf = (options: AdminOptions): string | undefined =>
   isUser(options) ? undefined : (options.key ?? variable("CHRONIK_ADMIN_KEY"))
@@ -197,9 +193,8 @@ const fetchClient = Effect.service(HttpClient.HttpClient).pipe(
 )
 
 /** Uses `fetch` by default, which keeps connections alive between calls and needs no closing. */
-export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClient): Transport => {
-  if (hasLogin(options) && !isUser(options)) globalThis.process?.emitWarning?.(HALF_LOGIN)
-  return Effect.map(urlOf(options), (url) => {
+export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClient): Transport =>
+  Effect.map(urlOf(options), (url) => {
     const protocol = Effect.gen(function* () {
       const http = httpClient ?? (yield* fetchClient)
       const key = keyOf(options)
@@ -221,4 +216,3 @@ export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClie
       protocol: Effect.provideService(protocol, RpcSerialization.RpcSerialization, ndjson)
     }
   })
-}
