@@ -4,6 +4,8 @@ import { existsSync, globSync, mkdirSync, mkdtempDisposableSync, readFileSync, w
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { runInNewContext } from "node:vm"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { expect, it } from "vitest"
 
 const FILES = join(import.meta.dirname, "../../deploy/chart/files")
@@ -74,7 +76,8 @@ async function shrink({
   const outputOf = ([noun, verb, node, ...flags]: ReadonlyArray<string>): string => {
     if (noun === "config") {
       const pairs = [...DEFAULTS, ...flags].map((flag) => flag.split("=").slice(-2))
-      return JSON.stringify(pairs.map(([name, value]) => ({ name, value })))
+      if (pairs.some(([name = "", value]) => unitFindings(name, value).length > 0)) return ""
+      return JSON.stringify(pairs.map(([name = "", value = ""]) => ({ name, value: toConfigUnit(name, value) })))
     }
     if (noun === "topic") return `orders  6  ${factor}\n`
     if (verb === "remove-node") {
@@ -155,6 +158,7 @@ it.each([
   [{ "log.retention.hours": 2 }, { "log.retention.minutes": 119 }],
   [{ "log.retention.ms": -1 }, { "log.retention.hours": 999 }],
   [{}, { "log.retention.bytes": 1 }],
+  [{ "log.retention.ms": "6M" }, { "log.retention.ms": 30 }],
   [{ "log.cleanup.policy": "compact" }, { "log.cleanup.policy": "compact,delete" }]
 ])("only an upgrade lowers the retention from %j to %j", async (from, to) => {
   expect((await shrink({ phase: "rollback", from, to })).error).toContain("This rollback may delete data")

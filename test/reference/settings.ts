@@ -39,7 +39,7 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
   ["CHRONIK_SAVE_ON_FAILURE", "A directory in which the test kit's fixtures save the broker of each failed test."],
   [
     "KAFKA_* KAFKA_CFG_*",
-    "Broker configs in the form that Kafka's container images use. Applied only with `--kafka-env`."
+    "Broker configs in the form that Kafka's container images use. Applied only with `--kafka-env`. Without it, a variable that protects data stops the start, unless `CHRONIK_KAFKA_ENV` is `false`."
   ],
   ["COMPOSE_PROFILES", "The profiles whose services `run --compose` prefers."],
   [
@@ -184,7 +184,7 @@ export const settingsPage = (): string =>
       [...flagVariables(), ...OTHER_VARIABLES.map(([names, text]) => [codes(names.split(" ")), text])]
     ),
     "## Broker configs",
-    "Broker configs use Kafka's names. Set one at startup with `--set`, with a `CHRONIK_BROKER_*` variable, or in the `[broker]` table of the TOML file. At startup, durations and sizes may have a unit, such as `7d` or `1GB`.",
+    "Broker configs use Kafka's names. Set one at startup with `--set`, with a `CHRONIK_BROKER_*` variable, or in the `[broker]` table of the TOML file. At startup, durations and sizes may have a unit, such as `7d` or `1GB`. A node does not start with a [doubtful unit](checks.md), such as `log.retention.ms=30` or `6M`: write `30ms` or `6min` if you mean that. In Kafka's properties and variables, a plain number has Kafka's unit. A node also does not start if it would ignore a config that [protects data](../operations.md#settings-that-protect-data), because its name is misspelled or its variable lacks `BROKER_`. Test brokers skip both checks.",
     block(
       "sh",
       "npx chronik-effect serve --set log.retention.ms=7d\nCHRONIK_BROKER_LOG_RETENTION_MS=7d npx chronik-effect serve"

@@ -95,9 +95,20 @@ function rejectInvalidConfig() {
   fail(errors.map((error) => `Invalid config: ${error.replace(/--set would expose (.*)/, secret)}`).join("\n"))
 }
 
+/** The cluster may run with a value whose unit the command rejects as doubtful, and an upgrade must be able to correct it. */
+function withClearUnit([key, value]) {
+  const unit = { "log.retention.ms": "ms", "log.retention.bytes": "B" }[key]
+  if (unit !== undefined && /^\d{1,15}$/.test(value)) return [key, `${value}${unit}`]
+  return [key, key.endsWith(".bytes") ? value : String(value).replace(/(?<=\d ?)M$/, "min")]
+}
+
 /** Resolves defaults, units and precedence. */
 function effectiveRetention(config) {
-  const { stdout, stderr } = printConfig(config, "--all", "--json")
+  const { stdout, stderr } = printConfig(
+    Object.fromEntries(Object.entries(config).map(withClearUnit)),
+    "--all",
+    "--json"
+  )
   if (!stdout) fail(stderr)
   const values = new Map(JSON.parse(stdout).map(({ name, value }) => [name, value]))
   const limit = (key, unit = 1) => (values.get(key) < 0 ? Infinity : values.get(key) * unit)

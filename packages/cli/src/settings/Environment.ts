@@ -11,6 +11,8 @@ export interface SourceInput {
   readonly env: Env
   /** Returns a file's bytes or text. Throws the errors of node:fs. */
   readonly readFile: (path: string) => Uint8Array | string
+  /** Whether the settings are for a test broker, which has no data to lose. */
+  readonly isForTests?: boolean
 }
 
 /**

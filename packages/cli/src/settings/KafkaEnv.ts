@@ -13,6 +13,7 @@ import { ImageVariables, propertyOf } from "./ImageVariables.ts"
 import { MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
 import { byName, type Properties } from "./KafkaListeners.ts"
 import { parseProperties } from "./Properties.ts"
+import { losesProtection } from "./ProtectingConfigs.ts"
 import { attempt, type Resolution } from "./Resolution.ts"
 import { type KafkaProperty, NEVER_EMPTY } from "./ServerProperties.ts"
 import { settingByName } from "./Setting.ts"
@@ -212,15 +213,19 @@ export function applyImageDefaults(input: SourceInput, { draft, origins }: Resol
   origins.set("advertised-addr", "--kafka-env")
 }
 
-/** Warns about variables that can only be meant for a broker, if `--kafka-env` is not set. */
-export function warnAboutIgnoredKafkaEnv(input: SourceInput, { warnings }: Resolution): void {
+/** Reports variables that can only be meant for a broker, if `--kafka-env` is neither on nor off. */
+export function reportIgnoredKafkaEnv(input: SourceInput, resolution: Resolution): void {
   const isForBrokers = (key: string) =>
     (isKafkaName(key) || MEMBERSHIP_KEYS.has(key) || key.startsWith("listener.name.")) && !SHARED_KEY.test(key)
   const names = [...new ImageVariables(input).unused].filter(
     (name) => isBitnamiVariable(name) || isForBrokers(keyOf(name))
   )
   if (names.length === 0) return
-  warnings.push(
-    `These broker settings in the environment are ignored: ${names.join(", ")}. Add --kafka-env to apply them.`
-  )
+  const list = `${names.join(", ")}. Add --kafka-env to apply them`
+  if (names.some((name) => losesProtection(keyOf(name), input.env[name]!, resolution))) {
+    resolution.losses.push(
+      `Data could be lost or exposed without these broker settings in the environment: ${list}, or set ` +
+        "CHRONIK_KAFKA_ENV=false to ignore them."
+    )
+  } else resolution.warnings.push(`These broker settings in the environment are ignored: ${list}.`)
 }

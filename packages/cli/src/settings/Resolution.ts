@@ -9,6 +9,15 @@ import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.
 import * as Result from "effect/Result"
 import type { Draft } from "./Draft.ts"
 
+/** A broker config before its unit is converted. */
+export interface WrittenConfig {
+  readonly text: string
+  /** The location for messages. */
+  readonly where: string
+  /** Whether it comes from Kafka's properties or variables. */
+  readonly isProperty: boolean
+}
+
 export interface Resolution {
   readonly draft: Draft
   /** Access to the environment and to files, for placeholders and JAAS files. */
@@ -16,6 +25,10 @@ export interface Resolution {
   readonly warnings: Array<string>
   /** The source of each value, by the name of the setting or of the broker config. */
   readonly origins: Map<string, string>
+  /** The broker configs that take effect, by name. */
+  readonly written: Map<string, WrittenConfig>
+  /** One message per ignored setting that would have protected data. Any entry fails the start, except a test broker's. */
+  readonly losses: Array<string>
   /** One message per rejected setting. Any entry fails the start. */
   readonly problems: Array<string>
 }
@@ -28,6 +41,8 @@ export const newResolution = (env: ConfigEnvironment["env"], readFile: (path: st
     environment: { env, readText },
     warnings: [],
     origins: new Map(),
+    written: new Map(),
+    losses: [],
     problems: []
   }
 }

@@ -15,6 +15,7 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts
 import * as Result from "effect/Result"
 import { expandHome } from "./Environment.ts"
 import { nameToShow, parseProperties } from "./Properties.ts"
+import { misspelledProtection, protectionOfTopicConfig } from "./ProtectingConfigs.ts"
 import { attempt, type Resolution } from "./Resolution.ts"
 import { settingByName } from "./Setting.ts"
 
@@ -143,6 +144,13 @@ function rejectOwnSetting({ name, value, where }: KafkaProperty): void {
   if (meant !== undefined) throw usage(`${where} is unknown. Did you mean ${meant}?`)
 }
 
+/** Returns the protecting config that an ignored property was meant to be. */
+function meantProtection(name: string, value: string, origin: string): string | undefined {
+  if (verdictOf(name, value).kind !== "unknown") return undefined
+  // An application that shares the variables may have a KAFKA_RETENTION_MS for its own topics.
+  return misspelledProtection(name) ?? (origin.startsWith("KAFKA_") ? undefined : protectionOfTopicConfig(name))
+}
+
 export function propertiesOfFile(path: string, text: string): ReadonlyArray<KafkaProperty> {
   const properties = parseProperties(text).map(({ name, value, line }) => ({
     name,
@@ -188,9 +196,13 @@ export function applyKafkaProperties(
           throw usage(`${where} lists several directories, but a node has only one data directory. Keep one.`)
         set("data-dir")
       } else if (name === "node.id" || name === "broker.id") set("node-id")
-      else if (isIgnored(name, value)) ignored.add(nameToShow(name))
-      else {
+      else if (isIgnored(name, value)) {
+        const meant = meantProtection(name, value, origin)
+        if (meant === undefined) ignored.add(nameToShow(name))
+        else resolution.losses.push(`${where} is not a broker config. Did you mean ${meant}?`)
+      } else {
         applyBrokerSetting(name, value, where, draft.broker)
+        resolution.written.set(name, { text: value, where, isProperty: true })
         origins.set(name, origin)
       }
     })

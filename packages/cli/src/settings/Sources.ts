@@ -24,15 +24,17 @@ import { archiveOf } from "./ArchiveSettings.ts"
 import type { Setting } from "./Draft.ts"
 import { expandHome, injectedNames, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
 import { applyKafkaCluster, MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
-import { applyImageDefaults, mountedProperties, warnAboutIgnoredKafkaEnv, withKafkaEnv } from "./KafkaEnv.ts"
+import { applyImageDefaults, mountedProperties, reportIgnoredKafkaEnv, withKafkaEnv } from "./KafkaEnv.ts"
 import { checkListeners, resolveNonSecretValues } from "./ListenerChecks.ts"
 import { applyOtelVariables } from "./OtelVariables.ts"
 import { checkPeers, peerHostOf, secretsOf } from "./PeerChecks.ts"
 import { formatOf, parseProperties } from "./Properties.ts"
+import { losesProtection } from "./ProtectingConfigs.ts"
 import { attempt, newResolution, type Resolution, throwProblems } from "./Resolution.ts"
 import { applyKafkaProperties, type KafkaProperty, propertiesOfFile } from "./ServerProperties.ts"
 import { SETTINGS, settingByName, variableOf } from "./Setting.ts"
 import { readSwitch } from "./Switch.ts"
+import { checkUnits } from "./UnitChecks.ts"
 import { rejectLostVariables } from "./VariableChecks.ts"
 
 export type { SourceInput }
@@ -81,6 +83,11 @@ export function resolveSettings(input: SourceInput, compose: ReadonlyArray<Kafka
   applyKafkaProperties(compose, "the Compose file", resolution)
   applySources(input, resolution)
   resolveNonSecretValues(resolution)
+  if (input.isForTests) resolution.warnings.push(...resolution.losses)
+  else {
+    resolution.problems.push(...resolution.losses)
+    checkUnits(resolution)
+  }
   resolution.warnings.push(...lowerSizes(resolution.draft.broker))
   const {
     clusterSecretFile,
@@ -106,10 +113,8 @@ export function resolveSettings(input: SourceInput, compose: ReadonlyArray<Kafka
 
 function applySources(input: SourceInput, resolution: Resolution): void {
   const { flags, env } = input
-  const kafkaEnv = readSwitch(
-    flags.get("kafka-env")?.[0] ?? env.CHRONIK_KAFKA_ENV ?? "",
-    "The variable CHRONIK_KAFKA_ENV"
-  )
+  const kafkaEnvText = flags.get("kafka-env")?.[0] ?? nonEmptyEnv(env, "CHRONIK_KAFKA_ENV")
+  const kafkaEnv = readSwitch(kafkaEnvText ?? "", "The variable CHRONIK_KAFKA_ENV")
   const path =
     flags.get("config")?.[0] ?? nonEmptyEnv(env, "CHRONIK_CONFIG") ?? (kafkaEnv ? mountedProperties(input) : undefined)
   const file = path === undefined ? [] : applyFile(path, readFile(expandHome(path, env), input), resolution)
@@ -120,13 +125,14 @@ function applySources(input: SourceInput, resolution: Resolution): void {
     source,
     resolution
   )
-  applyEnvironment(env, resolution)
+  const unknown = applyEnvironment(env, resolution)
   applyFlags(flags, resolution)
+  for (const name of unknown) reportUnknownVariable(name, env[name]!, resolution)
   applyKafkaCluster(properties, resolution)
   applyOtelVariables(env, resolution)
   rejectLostVariables(env, KNOWN_VARIABLES, path !== undefined, resolution)
   if (kafkaEnv) applyImageDefaults(input, resolution)
-  else warnAboutIgnoredKafkaEnv(input, resolution)
+  else if (kafkaEnvText === undefined) reportIgnoredKafkaEnv(input, resolution)
 }
 
 function applySetting(setting: Setting, text: string, where: string, origin: string, resolution: Resolution): void {
@@ -140,6 +146,7 @@ function applyBroker(name: string, text: string, where: string, origin: string, 
     throw usage(`--set would expose ${name} to every user of this host. Put it in the --config file instead.`)
   }
   attempt(resolution, () => applyBrokerSetting(name, text, where, draft.broker))
+  resolution.written.set(name, { text, where, isProperty: false })
   if (name === "listeners") {
     delete draft.listeners
     // Drop a port from a lower-precedence source. A port from the same source is a conflict, which is reported at the
@@ -165,7 +172,9 @@ function applyFlags(flags: SourceInput["flags"], resolution: Resolution): void {
   }
 }
 
-function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void {
+/** Returns the names of the unknown variables. */
+function applyEnvironment(env: SourceInput["env"], resolution: Resolution): ReadonlyArray<string> {
+  const unknown: Array<string> = []
   const isOn = (name: string) => /^(true|1|yes|on)$/i.test(env[variableOf(name)]?.trim() ?? "")
   rejectTwoModes(isOn, "The variables CHRONIK_EPHEMERAL and CHRONIK_UNSAFE_NO_FSYNC")
   const injected = injectedNames(env)
@@ -182,25 +191,33 @@ function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void
       applyBroker(brokerNameOfVariable(name, BROKER_VARIABLE_PREFIX), text, `The variable ${name}`, name, resolution)
       continue
     }
-    // Only a warning, because other programs may use variables with the same prefix.
-    const asConfig = isKafkaName(brokerNameOfVariable(name, VARIABLE_PREFIX))
-      ? name.replace(VARIABLE_PREFIX, BROKER_VARIABLE_PREFIX)
-      : undefined
-    const suggestion =
-      KNOWN_VARIABLES.find((one) => one === `${name}_FILE`) ?? nearest(name, KNOWN_VARIABLES) ?? asConfig
     const hold = SETTINGS.find((setting) => setting.name === "hold-upgrade")!
     const holdVariable = variableOf(hold.name)
     if (
-      (suggestion === holdVariable || name.endsWith("UPGRADE_HOLD")) &&
+      (suggestionFor(name) === holdVariable || name.endsWith("UPGRADE_HOLD")) &&
       nonEmptyEnv(env, holdVariable) === undefined
     ) {
       // A warning alone would come too late, because this start could end the upgrade for good.
       applySetting(hold, "true", `The variable ${name}`, name, resolution)
       resolution.warnings.push(`The variable ${name} is unknown. In case you meant ${holdVariable}, upgrades are held.`)
-    } else if (suggestion !== undefined) {
-      resolution.warnings.push(`The variable ${name} is unknown and is ignored. Did you mean ${suggestion}?`)
-    }
+    } else unknown.push(name)
   }
+  return unknown
+}
+
+const suggestionFor = (name: string): string | undefined =>
+  KNOWN_VARIABLES.find((one) => one === `${name}_FILE`) ?? nearest(name, KNOWN_VARIABLES)
+
+/** Most unknown variables get only a warning, because other programs may use the same prefix. */
+function reportUnknownVariable(name: string, text: string, resolution: Resolution): void {
+  const config = brokerNameOfVariable(name, VARIABLE_PREFIX)
+  const asConfig =
+    config === "log.dirs" ? variableOf("data-dir") : name.replace(VARIABLE_PREFIX, BROKER_VARIABLE_PREFIX)
+  const suggestion = suggestionFor(name) ?? (isKafkaName(config) ? asConfig : undefined)
+  if (losesProtection(config, text, resolution))
+    resolution.losses.push(`The variable ${name} is unknown. Did you mean ${asConfig}?`)
+  else if (suggestion !== undefined)
+    resolution.warnings.push(`The variable ${name} is unknown and is ignored. Did you mean ${suggestion}?`)
 }
 
 /**

@@ -54,5 +54,5 @@ it("is rejected by test brokers and embedded brokers", () => {
 it.each([
   ["--archive a --set archive.read.only=TRUE", {}, "nothing is backed up"],
   ["--restore-from a --restore-skip-damaged", {}, "Remove --restore-skip-damaged"],
-  ["--archive a", { CHRONIK_ARCHIVE_READ_ONLY: "true" }, "Did you mean CHRONIK_BROKER_ARCHIVE_READ_ONLY?"]
+  ["--archive a", { CHRONIK_ARCHIVE_LAG_MAX_MS: "500" }, "Did you mean CHRONIK_BROKER_ARCHIVE_LAG_MAX_MS?"]
 ])("warns about %s with %o", (line, env, text) => expect(settings(line, env).warnings.join()).toContain(text))

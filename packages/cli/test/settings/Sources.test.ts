@@ -44,9 +44,9 @@ describe("precedence", () => {
   })
 
   it("prefers a flag to a variable, and a variable to the file", () => {
-    const file = 'kafka-port = 1\nhost = "file"\ndata-dir = "/file"\n[broker]\nlog.retention.ms = 1\n'
-    const env = { CHRONIK_KAFKA_PORT: "2", CHRONIK_HOST: "env", CHRONIK_BROKER_LOG_RETENTION_MS: "2" }
-    const settled = values({ file, env, flags: { "kafka-port": "3", set: ["log.retention.ms=3"] } })
+    const file = 'kafka-port = 1\nhost = "file"\ndata-dir = "/file"\n[broker]\nlog.retention.ms = "1ms"\n'
+    const env = { CHRONIK_KAFKA_PORT: "2", CHRONIK_HOST: "env", CHRONIK_BROKER_LOG_RETENTION_MS: "2ms" }
+    const settled = values({ file, env, flags: { "kafka-port": "3", set: ["log.retention.ms=3ms"] } })
     expect(settled).toMatchObject({ kafkaPort: 3, host: "env", dataDir: "/file" })
     expect(settled.broker.get("log.retention.ms")).toBe("3")
     expect(values({ file, env }).broker.get("log.retention.ms")).toBe("2")

@@ -84,9 +84,6 @@ export function unitFindings(config: string, value: string = ""): ReadonlyArray<
   return reason === undefined ? [] : [findingOf("warning", UNIT_SENTENCES, reason)]
 }
 
-export const unitWarnings = (configs: Iterable<readonly [name: string, text: string]>): ReadonlyArray<string> =>
-  [...configs].flatMap(([name, text]) => unitFindings(name, text).map(({ message }) => message))
-
 const NAMED_MAX = 10
 
 export const subjectOf = (topics: ReadonlyArray<string>): string => {

@@ -80,7 +80,7 @@ export async function planOf(
   const compose = flags.has("compose")
     ? (await import("./Compose.ts")).readCompose({ flags, env, readFile })
     : undefined
-  const input = { flags, env: Object.fromEntries(Object.entries(env).filter(isForBroker)), readFile }
+  const input = { flags, env: Object.fromEntries(Object.entries(env).filter(isForBroker)), readFile, isForTests: true }
   const settings = compose?.brokers.map((one, i) => resolveService(input, one, i === 0)) ?? [resolveSettings(input)]
   for (const one of settings) checkSettings(one, '"run"')
   if (settings.length > 1 && flags.has("from")) throw usage("--from needs a single broker. Choose one with --service.")

@@ -8,7 +8,6 @@
 import { existsSync } from "node:fs"
 import { flushCompileCache } from "node:module"
 import { dirname, resolve } from "node:path"
-import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import { CliFailure, EXIT_FAILED, EXIT_USAGE, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, stdout } from "@chronik-effect/platform/terminal/Output.ts"
@@ -44,7 +43,8 @@ const POOL_THREADS = 16
 export async function serve(parsed: Parsed): Promise<number> {
   // It is not too late to set this variable: libuv reads it when the pool is first used.
   process.env.UV_THREADPOOL_SIZE ||= String(POOL_THREADS)
-  const settings = resolveSettings({ flags: parsed.flags, env: process.env, readFile: readWholeFile })
+  const isForTests = isSet(parsed, "testing")
+  const settings = resolveSettings({ flags: parsed.flags, env: process.env, readFile: readWholeFile, isForTests })
   const { warnings } = settings
   const { values, startNode } = await modeOf(parsed, settings)
   const warn = (message: string) =>
@@ -72,7 +72,6 @@ export async function serve(parsed: Parsed): Promise<number> {
     dev: devLink()
   }
   for (const message of warnings) warn(message)
-  for (const message of unitWarnings(values.broker)) warn(message)
   const signals = listenToSignals(config)
   const readyFile = parsed.flags.get("ready-file")?.[0]
   removeReadyFile(readyFile)
