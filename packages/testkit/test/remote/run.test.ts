@@ -101,8 +101,15 @@ it.runIf(process.platform === "linux")("ends a shell script on Ctrl-C", async ()
   expect([(await once(child, "close"))[0], output]).toEqual([130, expect.not.stringContaining("continued")])
 })
 
-it("warns if .env names another broker, and if no client used a fixed port", async () => {
+it("does not start the command if .env names a broker on another host", async () => {
   writeFileSync(join(folder, ".env"), "KAFKA_BROKERS=other:1\r\nexport APP_KAFKA_URL='other:1'\r\n")
+  onTestFinished(() => rmSync(join(folder, ".env")))
+  const stderr = expect.stringContaining("these variables: APP_KAFKA_URL in .env.")
+  expect(await (await start("true")).ended).toMatchObject({ code: 2, stderr })
+})
+
+it("warns if .env names another local broker, and if no client used a fixed port", async () => {
+  writeFileSync(join(folder, ".env"), "APP_KAFKA_URL=localhost:1")
   onTestFinished(() => rmSync(join(folder, ".env")))
   const { stderr } = await (await start("true", "--kafka-port", `${await freePort()}`)).ended
   expect(stderr).toContain("another broker or registry: APP_KAFKA_URL in .env.")

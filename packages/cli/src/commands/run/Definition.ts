@@ -10,7 +10,7 @@ export const run: Command = {
   doc: "Run a command, such as your tests, with a temporary broker",
   notes: [
     'Starts an in-memory broker as "serve --testing" does, runs the command, and stops the broker. Signals reach the command and its child processes. Exits with the code of the command, with 128 plus the number of the signal that ended it, with 127 if it is not found, or with 1 if the broker fails.',
-    "The command gets the broker's address in KAFKA_BROKERS, KAFKA_BROKER, KAFKA_URL, KAFKA_BOOTSTRAP_SERVERS, KAFKA_BOOTSTRAP_SERVER, BOOTSTRAP_SERVERS, SPRING_KAFKA_BOOTSTRAP_SERVERS and CHRONIK_BOOTSTRAP_SERVER, the admin port in CHRONIK_ADMIN, and the schema registry in SCHEMA_REGISTRY_URL, KAFKA_SCHEMA_REGISTRY_URL and CHRONIK_SCHEMA_REGISTRY_URL. KAFKA_HOST and KAFKA_PORT are replaced if they are already set.",
+    "The command gets the broker's address in KAFKA_BROKERS, KAFKA_BROKER, KAFKA_URL, KAFKA_BOOTSTRAP_SERVERS, KAFKA_BOOTSTRAP_SERVER, BOOTSTRAP_SERVERS, SPRING_KAFKA_BOOTSTRAP_SERVERS and CHRONIK_BOOTSTRAP_SERVER, the admin port in CHRONIK_ADMIN, and the schema registry in SCHEMA_REGISTRY_URL, KAFKA_SCHEMA_REGISTRY_URL and CHRONIK_SCHEMA_REGISTRY_URL. KAFKA_HOST and KAFKA_PORT are replaced if they are already set. The command does not start if another variable, in the environment or in a .env file, names a broker on another host.",
     'Of the variables that configure "serve", only CHRONIK_BROKER_* and CHRONIK_LOG_* apply.'
   ],
   arguments: [{ name: "command", doc: "The program to run and its arguments", repeated: true }],

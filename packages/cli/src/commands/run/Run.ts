@@ -7,18 +7,20 @@ import { startChild } from "./Child.ts"
 import { planOf } from "./Plan.ts"
 import { Relays } from "./Relays.ts"
 import { type RunBroker, startRunBroker } from "./RunBroker.ts"
-import { commandEnv, readEnvFiles } from "./Variables.ts"
+import { commandEnv, readEnvFiles, rejectOtherBrokers } from "./Variables.ts"
 
 export async function run(parsed: Parsed): Promise<number> {
   // A closed stderr must not take the broker away from the command.
   stderr.onError(() => {})
   const plan = await planOf(parsed, process.env)
   plan.warnings.forEach(warn)
+  const files = readEnvFiles()
+  rejectOtherBrokers(process.env, files, parsed.flags.has("compose"))
   const broker = await startRunBroker(plan)
   const relays = new Relays()
   try {
     await relays.open(plan.fixedPorts)
-    const { env, warnings } = commandEnv(process.env, broker, [...plan.fixedPorts.keys()], readEnvFiles())
+    const { env, warnings } = commandEnv(process.env, broker, [...plan.fixedPorts.keys()], files)
     warnings.forEach(warn)
     const registry = broker.registry === undefined ? "" : `, schema registry on ${broker.registry}`
     stderr.print(`chronik-effect: Kafka on ${broker.brokers.join()}${registry}, console on http://${broker.admin}/`)

@@ -4,6 +4,7 @@ import { statSync } from "node:fs"
 import { parseEnv } from "node:util"
 import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import type { Env } from "@chronik-effect/platform/input/Values.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 
 export interface Addresses {
   /** One `host:port` per node. */
@@ -28,6 +29,11 @@ const REGISTRIES = ["SCHEMA_REGISTRY_URL", "KAFKA_SCHEMA_REGISTRY_URL", "CHRONIK
 const ADDRESS_NAME =
   /(KAFKA|REDPANDA|SCHEMA_?REGISTRY)(.*(BROKER|SERVER|HOST(_?NAME)?|UR[LI]|ADDR(ESS(ES)?)?|ENDPOINT|SEED|BOOTSTRAP|CONNECT(ION)?)S?(_?LIST|_?STRING)?)?$|BOOTSTRAP_?SERVERS?$|BROKER(S|_LIST)$/i
 const NO_ADDRESS = /^(\d*|true|false|yes|no|on|off)$/i
+/** The names of `ADDRESS_NAME` that can only mean a broker, and not ZooKeeper, a registry or another service. */
+const BROKER_NAME =
+  /(KAFKA|REDPANDA)(_?(URL|HOST|ADDR(ESS(ES)?)?|SERVER)|.*(BROKER|SEED|BOOTSTRAP)(_?(URL|HOST|ADDR(ESS(ES)?)?))?)S?(_?LIST)?$|BOOTSTRAP_?SERVERS?$/i
+const BROKER_ADDRESS = /^(?:[\w+]+:\/\/)?(?:.*@)?([\w.-]+|\[[\da-f:]+\]):\d+\/?$/i
+const THIS_HOST = /^((.+\.)?localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\]|host\.(docker|containers)\.internal)$/i
 
 const portOf = (address: string): string => address.slice(address.lastIndexOf(":") + 1)
 
@@ -44,6 +50,37 @@ export const readEnvFiles = (): ReadonlyArray<EnvFile> =>
       return []
     }
   })
+
+/**
+ * Fails if the command would get a variable that names a broker on another host. A variable of the environment overrides
+ * those of the files, and a later file an earlier one. With a Compose file, a name without a domain is a container.
+ */
+export function rejectOtherBrokers(inherited: Env, files: ReadonlyArray<EnvFile>, hasCompose: boolean): void {
+  const replaced = [...LISTS, ...SINGLES, ...(inherited.KAFKA_HOST || inherited.KAFKA_PORT ? ["KAFKA_HOST"] : [])]
+  const isElsewhere = (address: string): boolean => {
+    const host = BROKER_ADDRESS.exec(address.trim())?.[1]
+    return host !== undefined && !THIS_HOST.test(host) && !(hasCompose && /^[\w-]+$/.test(host))
+  }
+  const variables = new Map<string, { readonly text: string; readonly label: string }>()
+  for (const [path, env] of [...files, [undefined, inherited] as const]) {
+    for (const [name, text] of Object.entries(env)) {
+      if (text !== undefined) variables.set(name, { text, label: path === undefined ? name : `${name} in ${path}` })
+    }
+  }
+  const found = [...variables].filter(
+    ([name, { text }]) =>
+      BROKER_NAME.test(name) &&
+      !replaced.includes(name) &&
+      !name.startsWith("npm_") &&
+      text.split(",").some(isElsewhere)
+  )
+  if (found.length === 0) return
+  throw usage(
+    `The command was not started, because it could write to a broker on another host through these variables: ` +
+      `${found.map(([, { label }]) => label).join(", ")}. Set them to a port that you fix with --kafka-port, as in ` +
+      `${found[0]![0]}=localhost:19092, or to an empty value. The environment overrides a file.`
+  )
+}
 
 /** Returns the variables, and warnings about inherited ones. The warnings show no values, which may hold passwords. */
 export function commandEnv(

@@ -5,7 +5,7 @@ import { parse } from "../../../src/args/Command.ts"
 import { ROOT } from "../../../src/Commands.ts"
 import { interpolate, parseEnvFile } from "../../../src/commands/run/Interpolation.ts"
 import { type Plan, planOf } from "../../../src/commands/run/Plan.ts"
-import { commandEnv } from "../../../src/commands/run/Variables.ts"
+import { commandEnv, rejectOtherBrokers } from "../../../src/commands/run/Variables.ts"
 
 type Texts = Readonly<Record<string, string>>
 
@@ -79,6 +79,37 @@ it("replaces or reports inherited addresses", () => {
     expect.stringContaining("replaced for the command: KAFKA_BROKERS, KAFKA_HOST."),
     expect.stringContaining("another broker or registry: APP_KAFKA_SEEDS, SCHEMA_REGISTRY_URL.")
   ])
+})
+
+describe("a variable with a broker's address", () => {
+  it.each([
+    ["ORDERS_KAFKA_BROKERS", "localhost:1,prod:9092"],
+    ["APP_KAFKA_URL", "kafka+ssl://user:secret@10.0.0.1:9093"],
+    ["APP_BOOTSTRAP_SERVERS", "[2001:db8::1]:9092"]
+  ])("stops the command: %s=%s", (name, value) => {
+    expect(() => rejectOtherBrokers({ [name]: value }, [], false)).toThrow(`these variables: ${name}. `)
+    expect(() => rejectOtherBrokers({}, [[".env", { [name]: value }]], false)).toThrow(`${name} in .env. `)
+  })
+
+  it.each([
+    ["KAFKA_BROKERS", "prod:9092"],
+    ["APP_KAFKA_BROKERS", "localhost:9092,[::1]:9092,host.docker.internal:9092"],
+    ["KAFKA_ZOOKEEPER_CONNECT", "zookeeper:2181"],
+    ["KAFKA_CONNECT_URL", "http://connect:8083"],
+    ["IMAGE_KAFKA", "kafka:4"],
+    ["MQTT_BROKERS", "prod:1883"]
+  ])("does not stop it: %s=%s", (name, value) => {
+    expect(() => rejectOtherBrokers({ [name]: value }, [], false)).not.toThrow()
+  })
+
+  it("does not stop it if it is overridden, or names a container of the Compose file", () => {
+    const file = (path: string, value: string) => [path, { APP_KAFKA_BROKERS: value }] as const
+    const remote = file(".env", "kafka.example.com:9092")
+    expect(() => rejectOtherBrokers({ APP_KAFKA_BROKERS: "" }, [remote], false)).not.toThrow()
+    expect(() => rejectOtherBrokers({}, [remote, file(".env.test", "localhost:1")], false)).not.toThrow()
+    expect(() => rejectOtherBrokers({}, [file(".env", "kafka:9092")], true)).not.toThrow()
+    expect(() => rejectOtherBrokers({}, [remote], true)).toThrow("on another host")
+  })
 })
 
 it("interpolates as Compose does", () => {
