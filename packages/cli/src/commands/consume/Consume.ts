@@ -20,7 +20,7 @@ import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { command, nameOr } from "@chronik-effect/core/text/Command.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
-import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_FAILED, EXIT_LOSSES, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import * as Effect from "effect/Effect"
@@ -33,7 +33,7 @@ import { templateOf } from "../../records/RecordFormat.ts"
 import { type OutputFormat, writeRecords } from "../../records/RecordOutput.ts"
 import { dryRunEnding } from "../../render/dryRun.ts"
 import type { DecodeSome } from "./ConsumeDecoding.ts"
-import { warnOfHidden } from "./ConsumeHidden.ts"
+import { HiddenRecords, warnOfHidden } from "./ConsumeHidden.ts"
 import { resolveEpochMs, type Start, startOf, startWarnings } from "./ConsumeStart.ts"
 
 /** The maximum long-poll time of a fetch. It is short, because partitions are fetched one after another. */
@@ -60,6 +60,7 @@ interface ConsumeState {
   readonly positions: Map<number, number>
   /** The end offset of each partition. Undefined with `--follow`. */
   readonly ends: ReadonlyMap<number, number> | undefined
+  readonly hidden: HiddenRecords
   /** When to warn about each partition that returns none of its records. Infinity after the warning. */
   readonly stalls: Map<number, number>
   /** With `--follow`: the reads that continue while the other partitions take their turns. */
@@ -178,6 +179,11 @@ const outputClosed = (error: unknown): CliFailure =>
 const isAtEnd = ({ positions, ends }: ConsumeState, partition: number): boolean =>
   ends !== undefined && positions.get(partition)! >= ends.get(partition)!
 
+const isFinished = (state: ConsumeState): Effect.Effect<boolean, ClientError> =>
+  [...state.positions.keys()].every((partition) => isAtEnd(state, partition))
+    ? Effect.map(state.hidden.poll(state.positions), (isWaiting) => !isWaiting)
+    : Effect.succeed(false)
+
 /** Fetches from each partition once. Long-polls only if no records arrived. */
 const fetchAll = (state: ConsumeState): Effect.Effect<boolean, ClientError | CliFailure> =>
   Effect.gen(function* () {
@@ -223,7 +229,7 @@ const consumeAlone = (
   Effect.gen(function* () {
     yield* seek(state, partitions, start, committed)
     while (state.remaining > 0) {
-      if (partitions.every((partition) => isAtEnd(state, partition))) return
+      if (yield* isFinished(state)) return
       yield* fetchAll(state)
     }
   })
@@ -292,8 +298,7 @@ const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, fo
         const gotRecords = positions.size > 0 && (yield* fetchAll(state))
         if (positions.size === 0)
           yield* Effect.sleep(Math.min(WAIT_MS, Math.max(1, nextHeartbeatMs - performance.now())))
-        if (!follow && joined && !gotRecords && [...positions.keys()].every((partition) => isAtEnd(state, partition)))
-          break
+        if (!follow && joined && !gotRecords && (yield* isFinished(state))) break
       }
     })
     const finish = Effect.andThen(
@@ -305,7 +310,12 @@ const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, fo
     const tryToFinish = Effect.catch(finish, (error) =>
       Effect.sync(() => stderr.print(`Cannot commit the group's offsets: ${error.message}`))
     )
+    // A member that stays would block "group reset" until its session ends.
+    const tryToLeave = Effect.catch(member.leave, (error) =>
+      Effect.sync(() => stderr.print(`Cannot leave the group: ${error.message}`))
+    )
     yield* body.pipe(
+      Effect.tapError((error) => (error instanceof CliFailure ? tryToLeave : Effect.void)),
       Effect.onInterrupt(() => tryToFinish),
       // The member must leave, because the reset that the error recommends needs an empty group.
       Effect.catchIf(isOutOfRange, (error) => Effect.andThen(tryToFinish, outOfRangeFailure(error, groupId, topic)))
@@ -375,18 +385,18 @@ const warnOfRestore = (client: KafkaClient, topic: string, partitions: ReadonlyA
   Effect.map(unfinishedRestore(client, topic, partitions), (restore) => restore && warn(restore.message))
 
 /**
- * A group is done with a record once it is printed. A pipe takes many records at once, and does not tell which of them
- * its reader has used, so the user must say how many that will be.
+ * A share group accepts a record once it is printed, and that cannot be undone. A pipe takes many records at once, and
+ * does not tell which of them its reader has used, so the user must say how many that will be.
  */
 function countOf(parsed: Parsed): number {
   const [count, group] = [textOf(parsed, "count"), textOf(parsed, "group")]
   if (count === "all") return Number.POSITIVE_INFINITY
   if (count !== undefined) return readInt(count, "--count", 0, 10 ** 15, "all or a number of records")
-  if (group === undefined || isSet(parsed, "follow") || isSet(parsed, "dry-run") || !fstatSync(1).isFIFO())
-    return Number.POSITIVE_INFINITY
+  const accepts = group !== undefined && isSet(parsed, "share") && !isSet(parsed, "dry-run")
+  if (!accepts || isSet(parsed, "follow") || !fstatSync(1).isFIFO()) return Number.POSITIVE_INFINITY
   throw usage([
-    `The output is a pipe, so group ${group} would also be done with records that its reader, such as "head", never reads. Nothing was consumed.`,
-    "Add --count N to take N records, or --count all if the reader takes them all. To only look at the topic, leave out --group."
+    `The output is a pipe, so share group ${group} would also accept records that its reader, such as "head", never reads. Nothing was consumed.`,
+    "Add --count N to take N records, or --count all if the reader takes them all. To only look at the topic, leave out --group and --share."
   ])
 }
 
@@ -405,7 +415,7 @@ export async function consume(parsed: Parsed): Promise<number> {
   if (only !== undefined && groupId !== undefined)
     throw usage("--partition cannot be combined with --group, because the group assigns the partitions.")
   const registry = await registryFlagsOf(parsed)
-  await withClient(
+  return withClient(
     parsed,
     (client) =>
       Effect.gen(function* () {
@@ -431,7 +441,7 @@ export async function consume(parsed: Parsed): Promise<number> {
             )
           )
         )
-        const hidden = yield* hiddenBeyond([...ends])
+        const hidden = new HiddenRecords(client, ends, yield* hiddenBeyond([...ends]))
         if (!follow && [...ends.values()].every((end) => end === 0)) yield* warnOfRestore(client, topic, read)
         const start = resolveEpochMs(from, ends.values())
         const state: ConsumeState = {
@@ -445,15 +455,16 @@ export async function consume(parsed: Parsed): Promise<number> {
           stalls: new Map(),
           reads: new Map(),
           ends: follow ? undefined : ends,
+          hidden,
           remaining
         }
         if (groupId === undefined) yield* consumeAlone(state, read, start)
         else if (isSet(parsed, "dry-run")) yield* previewGroup(state, read, groupId, start)
         else yield* consumeInGroup(state, groupId, start, follow)
-        const reached = hidden.filter(({ reason }) => state.positions.has(reason.partition))
-        if (state.remaining > 0) warnOfHidden(reached, state.form.json, READ_UNCOMMITTED_ADVICE)
+        const missed = state.remaining > 0 ? hidden.ahead(state.positions) : []
+        warnOfHidden(missed, state.form.json, READ_UNCOMMITTED_ADVICE)
+        return missed.length > 0 ? EXIT_LOSSES : 0
       }),
     [topic]
   ).catch(rethrowWithAdvice)
-  return 0
 }

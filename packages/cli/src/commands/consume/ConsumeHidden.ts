@@ -1,6 +1,61 @@
-/** Tells the user of `consume` that open transactions hide records. */
+/** Waits for the open transactions that hide records from `consume`, and tells the user about those that stay open. */
+import { lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type OpenTransactionReason, openTransactionAt } from "@chronik-effect/client/consume/OpenTransactions.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
+import * as Effect from "effect/Effect"
 import { warnBesideResult } from "../../render/findings.ts"
+
+const POLL_MS = 100
+const WAIT_MS_MAX = 5_000
+
+type Findings = ReadonlyArray<Finding<OpenTransactionReason>>
+type Positions = ReadonlyMap<number, number>
+
+/** The offsets that were hidden when the command started. Later transactions do not count, so a busy topic has an end. */
+export class HiddenRecords {
+  readonly #client: KafkaClient
+  readonly #ends: Map<number, number>
+  #findings: Findings
+  #deadlineMs: number | undefined
+
+  /** Raises the reader's `ends` as the transactions end. */
+  constructor(client: KafkaClient, ends: Map<number, number>, findings: Findings) {
+    this.#client = client
+    this.#ends = ends
+    this.#findings = findings
+  }
+
+  /** Returns the findings about offsets that a reader at `positions` has yet to read. */
+  ahead(positions: Positions): Findings {
+    return this.#findings.filter(
+      ({ reason }) => (positions.get(reason.partition) ?? Infinity) < reason.offset + reason.hiddenOffsets
+    )
+  }
+
+  /** Waits only briefly, so that a group's member can send heartbeats. Returns false if the reader should stop. */
+  poll(positions: Positions): Effect.Effect<boolean, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const awaited = this.ahead(positions)
+      if (awaited.length === 0) return false
+      this.#deadlineMs ??= performance.now() + Math.min(WAIT_MS_MAX, this.#client.timeoutMs)
+      if (performance.now() >= this.#deadlineMs) return false
+      yield* Effect.sleep(POLL_MS)
+      for (const finding of awaited) {
+        const { topic, partition, offset, hiddenOffsets } = finding.reason
+        const end = offset + hiddenOffsets
+        const stable = yield* lastStableOffset(this.#client, topic, partition)
+        if (stable <= offset) continue
+        this.#ends.set(partition, Math.min(stable, end))
+        this.#findings = this.#findings.flatMap((one) =>
+          one === finding ? openTransactionAt({ topic, partition }, stable, end) : one
+        )
+      }
+      return true
+    })
+  }
+}
 
 /** `howToSee` completes the sentence "To see them, ...". */
 export function warnOfHidden(findings: ReadonlyArray<Finding>, isJson: boolean, howToSee: string): void {

@@ -26,7 +26,7 @@ export const consume: Command = {
       name: "count",
       alias: "n",
       value: "N",
-      doc: 'Exit after N records, or "all". With --group, output to a pipe needs this flag or --follow'
+      doc: 'Exit after N records, or "all". With --share, output to a pipe needs this flag or --follow'
     },
     {
       name: "group",

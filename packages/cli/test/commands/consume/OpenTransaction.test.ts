@@ -18,8 +18,10 @@ afterAll(async () => {
 })
 
 /** Partition 1 gets a record, an open transaction and another record. */
-async function withOpenTransaction(name: string): Promise<TransactionClient> {
-  const topic = await createTopic(peer, name, {}, 2)
+async function openTransaction(
+  topic: Awaited<ReturnType<typeof createTopic>>,
+  name: string
+): Promise<TransactionClient> {
   const producer = new TransactionClient(peer, name, 2)
   await producer.initialize(900_000)
   await admin.produce({ topic: name, records: [{ value: "first", partition: 1 }] })
@@ -28,19 +30,25 @@ async function withOpenTransaction(name: string): Promise<TransactionClient> {
   return producer
 }
 
+const withOpenTransaction = async (name: string): Promise<TransactionClient> =>
+  openTransaction(await createTopic(peer, name, {}, 2), name)
+
 await withOpenTransaction("ledger")
 const HIDDEN = "hides 2 offsets of ledger-1, from offset 1 on"
 const consume = (flags: string) => commandLine(...`consume ledger ${flags}`.trim().split(" "), "-b", broker.bootstrap)
 
-it.each(["", "--partition 1", "--from -5", "--count 2", "--group readers"])("consume %s warns", async (flags) => {
-  const { code, stdout, stderr } = await consume(flags)
-  expect({ code, stdout }).toEqual({ code: 0, stdout: "first\n" })
-  expect(stderr).toContain(HIDDEN)
-  expect(stderr).toContain("--isolation-level read_uncommitted")
-})
+it.each(["", "--partition 1", "--from -5", "--count 2", "--group readers"])(
+  "consume %s exits with 3",
+  async (flags) => {
+    const { code, stdout, stderr } = await consume(`--timeout 2s ${flags}`)
+    expect({ code, stdout }).toEqual({ code: 3, stdout: "first\n" })
+    expect(stderr).toContain(HIDDEN)
+    expect(stderr).toContain("--isolation-level read_uncommitted")
+  }
+)
 
 it("consume --json prints the reason on stderr, and only records on stdout", async () => {
-  const { stdout, stderr } = await consume("--json")
+  const { stdout, stderr } = await consume("--json --timeout 2s")
   expect(JSON.parse(stdout).value).toBe("first")
   expect(JSON.parse(stderr.trim().split("\n").at(-1)!).findings).toMatchObject([
     { level: "unknown", reason: { _tag: "open-transaction", topic: "ledger", partition: 1, hiddenOffsets: 2 } }
@@ -84,6 +92,21 @@ it("group jobs says that an open transaction hides waiting jobs", async () => {
   ])
   await producer.end(false)
   await expect.poll(() => admin.jobs({ group: "sender" })).not.toHaveProperty("findings")
+})
+
+it("consume reads past a transaction that ends, and does not wait for a later one", async () => {
+  const topic = await createTopic(peer, "busy", {}, 2)
+  const producer = await openTransaction(topic, "busy")
+  const reading = commandLine("consume", "busy", "-b", broker.bootstrap)
+  const written = vi.spyOn(process.stdout, "write")
+  await expect
+    .poll(() => written.mock.calls.map(([data]) => Buffer.from(data)).join(), { timeout: 30_000 })
+    .toContain("first")
+  const later = new TransactionClient(peer, "later", 2)
+  await later.initialize(900_000)
+  await later.send(topic, "later", 1)
+  await producer.end(true)
+  expect(await reading).toEqual({ code: 0, stdout: "first\nopen\npaid\n", stderr: "" })
 })
 
 it("consume --follow says what it waits for", async () => {
