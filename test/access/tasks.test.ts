@@ -224,6 +224,10 @@ it("warns if an earlier prefix covers a new queue, and if a removal misses a par
     code: 0,
     stderr: expect.stringContaining("User:web may not read the topic orders")
   })
+  expect(await as("root", "acl remove hr work --topic orders")).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("Some ACLs of these tasks do not exist")
+  })
   expect((await as("root", "acl remove hr work --topic orders --yes")).stderr).toMatch(
     /shows what remains.*Tasks share permissions/s
   )
@@ -315,12 +319,12 @@ it("rejects a task whose group has the dead letters of another team, and doctor 
 it.each([
   ["hr.*", "queue.wait.hr.*"],
   ["hr.jobs", waitTopicOf("hr.jobs")]
-])("warns if a user loses the topics %s, but keeps their copies", async (names, copy) => {
+])("asks if a user loses the topics %s, but keeps their copies", async (names, copy) => {
   const kept = `User:web can still read copies of these topics' jobs, such as those in ${copy}.`
   await root(`acl add ${teamOf("web", names)}`)
   expect((await as("root", "acl remove web --dry-run")).stderr).not.toContain("can still read")
-  expect(await as("root", `acl remove web --topic '${names}' --group '${names}' --yes`)).toMatchObject({
-    code: 0,
+  expect(await as("root", `acl remove web --topic '${names}' --group '${names}'`)).toMatchObject({
+    code: 1,
     stderr: expect.stringContaining(kept)
   })
   await root(`acl remove ${teamOf("web", names)} --yes`)

@@ -4,6 +4,7 @@ import * as AclAdmin from "@chronik-effect/client/admin/AclAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { messagesOf } from "@chronik-effect/core/model/Reason.ts"
 import {
   type Acl,
   aclWithNames,
@@ -16,13 +17,13 @@ import {
 import type { Rule } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText } from "@chronik-effect/core/security/Principal.ts"
 import { createAcls, deleteAcls } from "@chronik-effect/plans/kinds/Acls.ts"
-import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { note, print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { confirm, runChange } from "../../connect/Confirm.ts"
+import { confirm, planOf, runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { renderTable } from "../../render/table.ts"
 import {
@@ -35,7 +36,8 @@ import {
   withSaslUserOnly,
   wordsOf
 } from "./Arguments.ts"
-import { checkTasks, warnOfKeptCopies } from "./TaskChecks.ts"
+import { removalFindings } from "./RemovalChecks.ts"
+import { checkTasks } from "./TaskChecks.ts"
 
 export async function add(parsed: Parsed): Promise<number> {
   const acls = aclsOf(parsed)
@@ -57,6 +59,15 @@ export async function list(parsed: Parsed): Promise<number> {
   return 0
 }
 
+const requireSome = (parsed: Parsed, acls: ReadonlyArray<Acl>): Effect.Effect<ReadonlyArray<Acl>, CliFailure> =>
+  acls.length > 0 || isSet(parsed, "if-exists")
+    ? Effect.succeed(acls)
+    : Effect.fail(
+        new CliFailure(
+          'No ACLs match, so nothing was removed. Check the names and operations with "acl list". If the ACLs may be gone already, add --if-exists.'
+        )
+      )
+
 /** Removes exactly the ACLs that the plan has shown. Only a user who may not list ACLs removes them by filter. */
 const removeMatching = Effect.fnUntraced(function* (
   parsed: Parsed,
@@ -65,20 +76,17 @@ const removeMatching = Effect.fnUntraced(function* (
   const filters = filtersOf(parsed)
   const found = yield* Effect.result(Effect.forEach(filters, (filter) => AclAdmin.listAcls(client, filter)))
   if (Result.isSuccess(found)) {
-    if (wordsOf(parsed).tasks.length > 0 && found.success.some((matches) => matches.length === 0))
-      warn(
-        'Some ACLs of these tasks do not exist. If the tasks were granted with other names, "acl list" shows what remains.'
-      )
-    yield* warnOfKeptCopies(client, found.success.flat())
-    const acls = found.success.flat().map(AclAdmin.viewOf)
-    return (yield* runChange(parsed, deleteAcls, client, { call: "deleteAcls", acls }))?.result.map(AclAdmin.aclOfNames)
+    const acls = (yield* requireSome(parsed, found.success.flat())).map(AclAdmin.viewOf)
+    const prepared = yield* planOf(deleteAcls, client, { call: "deleteAcls", acls })
+    const findings = [...prepared.plan.findings, ...(yield* removalFindings(parsed, client, found.success))]
+    const step = yield* confirm(parsed, [{ ...prepared.plan, findings, warnings: messagesOf(findings, "warning") }])
+    return step && (yield* prepared[step]).map(AclAdmin.aclOfNames)
   }
   if (found.failure.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return yield* found.failure
   const effects = [{ kind: "access", text: "All matching ACLs will be removed." }]
   const unknowns = [`Could not check which ACLs match. ${found.failure.message}`]
-  return (
-    (yield* confirm(parsed, [{ effects, warnings: [], unknowns }])) && (yield* AclAdmin.deleteAcls(client, filters))
-  )
+  const step = yield* confirm(parsed, [{ effects, warnings: [], unknowns }])
+  return step && (yield* requireSome(parsed, yield* AclAdmin.deleteAcls(client, filters)))
 })
 
 export async function remove(parsed: Parsed): Promise<number> {

@@ -109,7 +109,15 @@ export const acl: Command = {
       doc: "Remove all matching ACLs",
       notes: [PATTERNS, TASKS, USER_AS_RESOURCE],
       arguments: [PRINCIPAL, { ...OPERATIONS, optional: true }],
-      flags: [...RESOURCES, DEAD_LETTER, HOST_FILTER, { name: "deny", doc: "Only ACLs that deny" }, YES, ...COMMON],
+      flags: [
+        ...RESOURCES,
+        DEAD_LETTER,
+        HOST_FILTER,
+        { name: "deny", doc: "Only ACLs that deny" },
+        { name: "if-exists", doc: "Do not fail if an ACL does not exist" },
+        YES,
+        ...COMMON
+      ],
       flagGroups: FLAG_GROUPS,
       examples: [
         ["Remove one ACL", "chronik-effect acl remove alice write --topic orders"],

@@ -1,4 +1,4 @@
-/** Finds the mistakes in `acl add` and `acl remove` that would leave one team's jobs open to another. */
+/** Finds the mistakes in `acl add` that would leave one team's jobs open to another. */
 
 import { isDeepStrictEqual } from "node:util"
 import { listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
@@ -6,11 +6,8 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { patternOf } from "@chronik-effect/client/jobs/Exposure.ts"
 import { checkExposure } from "@chronik-effect/client/jobs/ExposureCheck.ts"
-import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
-import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import {
   type Acl,
-  aclKey,
   EVERY_ACL,
   Operation,
   PatternType,
@@ -84,35 +81,5 @@ export const checkTasks = Effect.fnUntraced(function* (
           `${advice}, or grant that topic too.`
       )
     )
-  }
-})
-
-const reads = ({ resourceType, permission, operation }: Acl): boolean =>
-  resourceType === ResourceType.TOPIC &&
-  permission === Permission.ALLOW &&
-  (operation === Operation.READ || operation === Operation.ALL)
-
-/** Warns if a user stops reading a topic, but not its copies. Each task that reads copies reads the wait topic. */
-export const warnOfKeptCopies = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  removed: ReadonlyArray<Acl>
-): Effect.fn.Return<void, ClientError> {
-  const keys = new Set(removed.map(aclKey))
-  for (const [principal, lost] of Map.groupBy(removed.filter(reads), (acl) => acl.principal)) {
-    const kept = (yield* listAcls(client, { ...TOPIC_GRANTS, principal })).filter(
-      (acl) => reads(acl) && !keys.has(aclKey(acl))
-    )
-    const patterns = new Set(kept.map(patternOf))
-    const copy = lost
-      .filter((acl) => !patterns.has(patternOf(acl)))
-      .map((acl) =>
-        acl.patternType === PatternType.PREFIXED ? WAIT_PREFIX + patternOf(acl) : waitTopicOf(acl.resourceName)
-      )
-      .find((pattern) => patterns.has(pattern))
-    if (copy !== undefined)
-      warn(
-        `${principal} can still read copies of these topics' jobs, such as those in ${copy}. ` +
-          "To remove that too, repeat the command with the operations and tasks that were granted, such as all,send,work,redrive."
-      )
   }
 })

@@ -54,6 +54,15 @@ test("acl add, list, test and remove agree with each other", async () => {
 
   expect(rowsOf((await acl("remove", "alice", "read")).stdout)).toHaveLength(3)
   expect(rowsOf((await acl("list", "alice")).stdout)).toHaveLength(3)
+  expect(await acl("remove", "alcie", "--yes")).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("No ACLs match")
+  })
+  expect(await acl("remove", "alcie", "--if-exists")).toMatchObject({ code: 0 })
+  expect(await acl("remove", "alice", "--group", "billing", "--topic", "orders")).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("No ACL for the topic orders matches")
+  })
   await acl("remove", "alice")
   expect((await acl("list", "alice")).stdout).toBe("No ACLs match.\n")
 })
