@@ -155,7 +155,7 @@ it("the plan of a removal names every login that remains, and asks about none th
   await admin.createDelegationToken({ owner: "User:bob", maxLifetimeMs: 1 })
   for (const user of ["bob", "eve"]) await cli(`user add ${user}`, ...fresh)
   expect(await admin.plan({ call: "deleteUser", user: "bob" })).toMatchObject({
-    warnings: [],
+    warnings: [expect.stringContaining("2 delegation tokens")],
     findings: [
       { reason: { _tag: "oauth-login", listeners: ["CLIENTS"] } },
       { reason: { _tag: "certificate-login", listeners: ["MUTUAL"] } },
@@ -163,7 +163,9 @@ it("the plan of a removal names every login that remains, and asks about none th
       { reason: { _tag: "delegation-tokens", details: ["2"] } }
     ]
   })
-  expect((await cli("user passwd bob", ...fresh)).stderr).toContain("may renew 2 delegation tokens")
+  const stopped = { code: 1, stderr: expect.stringContaining("may renew 2 delegation tokens") }
+  expect(await cli("user passwd bob", ...fresh)).toMatchObject(stopped)
+  expect(await cli("user remove bob")).toMatchObject(stopped)
 })
 
 it("only a caller that may describe the cluster learns of other logins", async () => {

@@ -46,6 +46,10 @@ export function remainingLogins(others: Others, change: keyof typeof RELEVANT): 
     : [...found, findingOf("unknown", SENTENCES, { _tag: "logins-not-reported", nodes })]
 }
 
+/** A token keeps access that the change is meant to end. `apply` only notes it, because a node's start cannot ask. */
+const askingAboutTokens = (findings: ReadonlyArray<Finding>): ReadonlyArray<Finding> =>
+  findings.map((one) => (one.reason._tag === "delegation-tokens" ? { ...one, level: "warning" } : one))
+
 /** A node rejects such a change too, unless it runs 0.2.0. */
 function rejectStatic(others: Others, what: string): Effect.Effect<void, ClientError> {
   const why = staticPasswordIn(others?.logins)
@@ -94,7 +98,7 @@ export const deleteUser: Kind<
           isSelf && { _tag: "own-user", user },
           users.length === 1 && { _tag: "last-user", user }
         ]),
-        ...remainingLogins(others, "remove")
+        ...askingAboutTokens(remainingLogins(others, "remove"))
       ],
       basis: basisOf(users, user)
     }
@@ -121,7 +125,7 @@ export const setPassword: Kind<
     const { password: _, ...shown } = change
     const { user } = change
     const isNew = users?.every(({ name }) => name !== user)
-    const warnings = remainingLogins(others, isNew ? "create" : "replace")
+    const warnings = askingAboutTokens(remainingLogins(others, isNew ? "create" : "replace"))
     const text = isNew
       ? `User ${user} will be created.`
       : `User ${user} will get a new password. Clients with the old password will no longer be able to authenticate.`
