@@ -47,6 +47,12 @@ async function expectQuiet(user: string, command: string): Promise<void> {
 }
 
 describe.each(["team", "lead", "viewer"])("%s reads", (user) => {
+  it("apply --export", async () => {
+    // The exit code says whether the user may read every section.
+    expect((await cluster.attempt(user, "apply --export")).stdout).toContain("shop.orders")
+    expect(await denials()).toEqual([])
+  })
+
   it.each(["cluster status", "doctor"])("%s", async (command) => {
     // The exit code describes the cluster.
     expect((await cluster.attempt(user, command)).stdout).toContain(cluster.address("kafka"))
@@ -64,8 +70,7 @@ describe.each(["team", "lead", "viewer"])("%s reads", (user) => {
     "group describe shop.workers",
     "group reset shop.readers --topic shop.orders --to-earliest",
     "transaction list",
-    "transaction find-hanging",
-    "apply --export"
+    "transaction find-hanging"
   ])("%s", (command) => expectQuiet(user, command))
 
   const topic = "shop.orders"

@@ -11,6 +11,7 @@ import { Kafka, logLevel } from "kafkajs"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { SELECTION_KEY } from "../../../packages/cli/src/commands/mirror/MirrorSelection.ts"
 import { fileWith } from "../../../packages/plans/test/apply/Files.ts"
+import { commandLine } from "../../support/CommandLine.ts"
 import { startSite, TEAM } from "./Site.ts"
 
 const [topic, group] = ["shop.orders", "shop.app"]
@@ -89,8 +90,12 @@ it("a plan that needs less than its change names what the change lacks", async (
 })
 
 it("apply", async () => {
-  const { run, denials } = await startShop([...TEAM, "read --topic shared"])
-  expect(await run("shop", "apply --export")).toContain("The export may lack topics")
+  const { broker, run, denials } = await startShop([...TEAM, "read --topic shared"])
+  const login = ["-b", broker.bootstrap, "--user", "shop", "--password-file", fileWith("secret")]
+  expect(await commandLine("apply", "--export", ...login)).toMatchObject({
+    code: 3,
+    stderr: expect.stringMatching(/The export has no acls.*The export may lack topics/s)
+  })
   expect(await run("root", "apply --export")).not.toContain(HIDDEN)
   await run("root", "topic create shared")
   const file = fileWith(`topics:\n  ${topic}:\n    partitions: 1\n    configs:\n      retention.ms: 30d\n`)

@@ -111,7 +111,10 @@ test("pruning rejects a directory that may lack entries", async () => {
     expect(printed).toMatchObject({ code: 2, stderr: expect.stringContaining(reason) })
   }
   const directory = directoryWith({ "a.yaml": topic("a"), "b.txt": topic("b") })
-  expect(JSON.parse((await apply(directory, "--json")).stdout)).toMatchObject({
+  expect(await apply(directory)).toMatchObject({ code: 1, stderr: expect.stringContaining("b.txt was not read") })
+  const setAside = { "a.yaml": topic("a"), "a.yaml.j2": topic("a"), "README.md": topic("b"), "b.yaml.bak": topic("b") }
+  expect(await apply(directoryWith(setAside))).toMatchObject({ code: 0 })
+  expect(JSON.parse((await apply(directory, "--json", "--yes")).stdout)).toMatchObject({
     extras: [{ text: "b" }],
     findings: [{ reason: { _tag: "file-skipped", path: join(directory, "b.txt") } }]
   })
@@ -122,7 +125,8 @@ test("pruning rejects a directory that may lack entries", async () => {
     code: 2,
     stderr: expect.stringContaining(`The directory ${join(checkout, "team")} is empty`)
   })
-  expect(JSON.parse((await apply(checkout, "--json")).stdout)).toMatchObject({
+  expect(await apply(checkout)).toMatchObject({ code: 1, stderr: expect.stringContaining("is empty") })
+  expect(JSON.parse((await apply(checkout, "--json", "--yes")).stdout)).toMatchObject({
     extras: [{ text: "b" }],
     findings: [{ reason: { _tag: "directory-empty", path: join(checkout, "team") } }]
   })

@@ -1,5 +1,7 @@
 /** `apply FILE...` and `apply --export`, for any Kafka-compatible cluster. */
 
+import { existsSync } from "node:fs"
+import { basename } from "node:path"
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import { seesWhole } from "@chronik-effect/client/admin/Visibility.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -42,7 +44,13 @@ import { survey } from "@chronik-effect/plans/apply/Survey.ts"
 import { isWarning, present } from "@chronik-effect/plans/engine/Plan.ts"
 import { readStandardInput } from "@chronik-effect/platform/input/InputFiles.ts"
 import { readChoice } from "@chronik-effect/platform/input/Values.ts"
-import { CliFailure, EXIT_FAILED, EXIT_USAGE, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import {
+  CliFailure,
+  EXIT_FAILED,
+  EXIT_LOSSES,
+  EXIT_USAGE,
+  usage
+} from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { hasTerminalInput, print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Scope } from "effect/Scope"
@@ -54,14 +62,16 @@ import { extrasJson, extrasParagraphs } from "../../render/extras.ts"
 
 type Run = Effect.fn.Return<void, ClientError | CliFailure>
 
-const exportState = Effect.fnUntraced(function* (client: KafkaClient): Run {
+const exportState = Effect.fnUntraced(function* (
+  client: KafkaClient
+): Effect.fn.Return<number, ClientError | CliFailure> {
   const { present: state, unreadable } = yield* observe(
     { client },
     { topics: new Map(), users: new Map(), acls: [], quotas: [] },
     new Set(PRUNABLES)
   ).pipe(askingFirst)
-  for (const [section, error] of unreadable)
-    if (!lacksAuthorizer(error)) warn(`The export has no ${section}. ${error.message}`)
+  const missing = [...unreadable].filter(([, error]) => !lacksAuthorizer(error))
+  for (const [section, error] of missing) warn(`The export has no ${section}. ${error.message}`)
   for (const [name, { configs }] of state.topics ?? []) {
     if (typeof configs === "string" && !isSystemTopic(name))
       return yield* Effect.fail(
@@ -73,6 +83,7 @@ const exportState = Effect.fnUntraced(function* (client: KafkaClient): Run {
       "The export may lack topics, because ACLs can hide topics from you. A user who sees more must not prune with it."
     )
   print(exportLines(state))
+  return missing.length > 0 ? EXIT_LOSSES : 0
 })
 
 const callerOf = Effect.fnUntraced(function* (
@@ -153,6 +164,17 @@ function unavailablePasswords({ sources, declared }: StateFile): ReadonlyArray<F
   return fileFindings(sources, remarks, "unknown")
 }
 
+/** The names of hidden files, documents, backups and examples. */
+const SET_ASIDE = /^\.|~$|\.(md|rst|adoc|bak|orig|old|example|sample|disabled)$/i
+
+/** Returns whether a gap was probably meant to be applied. A template beside its result, such as `a.yaml.j2`, was not. */
+function isOverlooked({ reason }: Finding): boolean {
+  if (reason._tag !== "file-skipped") return reason._tag === "directory-empty"
+  const path = String(reason.path)
+  const result = /^.*\.(ya?ml|json)(?=[^/\\]+$)/i.exec(path)?.[0]
+  return !SET_ASIDE.test(basename(path)) && (result === undefined || !existsSync(result))
+}
+
 /** Returns the findings that come with the changes. A doubtful value that the cluster already has does not stop a run. */
 function findingsOf(
   cluster: string,
@@ -163,7 +185,12 @@ function findingsOf(
   const uncompared = uncomparedOf(steps, declared, true)
   const planned = [...ofCreations, ...plans.flatMap(({ plan }) => plan.findings)]
   return present([
-    ...gaps.map((gap): Finding => (steps.some(isChange) ? gap : { ...gap, level: "notice" })),
+    ...gaps.map(
+      (gap): Finding => ({
+        ...gap,
+        level: isOverlooked(gap) ? "warning" : steps.some(isChange) ? gap.level : "notice"
+      })
+    ),
     ...fileFindings(sources, among(remarks, planned), "warning"),
     ...notAmong(remarks, planned),
     uncompared.length > 0 && applyFinding("unknown", { _tag: "passwords-not-compared", users: uncompared }),
@@ -300,8 +327,7 @@ export async function apply(parsed: Parsed): Promise<number> {
     if (other !== undefined) throw usage(`--export cannot be combined with --${other}. Remove one.`)
     if (path !== undefined)
       throw usage("--export prints the file. To save it, run: chronik-effect apply --export > FILE")
-    await withClient(parsed, exportState)
-    return 0
+    return withClient(parsed, exportState)
   }
   if (path === undefined) throw usage("Name the file to apply, or print the cluster's state with --export.")
   const stdin = paths.includes(STDIN) ? await readPipedInput() : undefined
