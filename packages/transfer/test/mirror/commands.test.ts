@@ -62,11 +62,28 @@ it("plans, resumes after kill -9 despite a bad topic, cuts over, and stops at Ct
   expect(await second.stop("SIGINT")).toMatchObject(failure(130, /cut over, so there is nothing to resume/))
 
   await target.adminClient.deleteTopic({ topic: "shop.orders" })
-  const third = start(flags)
+  expect(await commandLine("mirror", ...flags)).toMatchObject(failure(1, /had --skip quotas.*Nothing was changed/s))
+  expect(await commandLine("mirror", ...both, "--skip-topic", "*.tmp", "--skip", "quotas")).toMatchObject(
+    failure(1, /left out these topics.*shop-other.*Nothing was changed/s)
+  )
+  const third = start([...flags, "--yes"])
   await third.prints("deleted after their cutover, and are mirrored again: shop.orders.")
   await third.prints("The last start had --skip quotas")
   await expect.poll(() => target.topic("shop.orders").records()).toHaveLength(21)
   expect(await third.stop("SIGINT")).toMatchObject(failure(130, /Run the same command again to resume/))
+})
+
+it("a cutover exits with 3 if the source has late writes to a topic of an earlier one", async () => {
+  await using source = await startBroker({ topics: ["a", "b"] })
+  await using target = await startBroker()
+  const both = ["--from", source.bootstrap, "--bootstrap-server", target.bootstrap]
+  const cutover = (topic: string) => commandLine("mirror", "cutover", ...both, "--idle", "0", "--topic", topic)
+  await source.produce("a", { value: "early" })
+  await start(both).prints(`chronik-effect mirror cutover ${both.join(" ")}\n`)
+  expect(await cutover("a")).toMatchObject({ code: 0 })
+  await source.produce("a", { value: "late" })
+  expect(await cutover("*")).toMatchObject(failure(3, /wrote to topic a in the source after its cutover/))
+  await target.produce("b", { value: "writable" })
 })
 
 it("gives each cluster its own TLS and login, and names the cluster and its flag in errors", async () => {

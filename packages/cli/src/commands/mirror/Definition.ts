@@ -1,6 +1,6 @@
 /** Definitions of `mirror` and `mirror cutover`. */
 import type { Command, Flag } from "../../args/Command.ts"
-import { JSON_OUTPUT } from "../../connect/ClientFlags.ts"
+import { JSON_OUTPUT, YES } from "../../connect/ClientFlags.ts"
 import { BOTH_CLUSTERS, FOLLOWER_FLAGS } from "./SharedFlags.ts"
 
 const flags = (allTopics: string, ...own: ReadonlyArray<Flag>): ReadonlyArray<Flag> => [
@@ -32,7 +32,7 @@ const cutover: Command = {
   name: "cutover",
   doc: "Finish the copy of mirrored topics, and make them writable",
   notes: [
-    'Stop the topics\' producers and consumers first. The command copies the rest, verifies it, and moves the group offsets. It exits with 1 if a client is still active, and warns about what it cannot know. It works whether or not "mirror" still runs, and you can repeat it. Only --remove-stopped-members changes the source.',
+    'Stop the topics\' producers and consumers first. The command copies the rest, verifies it, and moves the group offsets. It exits with 1 if a client is still active, and with 3 if the source has late writes to a topic of an earlier cutover. It warns about what it cannot know. It works whether or not "mirror" still runs, and you can repeat it. Only --remove-stopped-members changes the source.',
     TWO_CLUSTERS
   ],
   flags: flags(
@@ -69,7 +69,8 @@ export const mirror: Command = {
       value: "BYTES",
       doc: "Bytes to read from the source per second, such as 20MB",
       fallback: "no limit"
-    }
+    },
+    { ...YES, doc: "Also copy what the last start left out" }
   ),
   subcommands: [cutover],
   examples: [

@@ -9,7 +9,7 @@ import { command, type Flags, flagText } from "@chronik-effect/core/text/Command
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { limitHeapGrowth } from "@chronik-effect/platform/memory/HeapGarbage.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_LOSSES, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { type CutoverPlan, checkCutover, cutover } from "@chronik-effect/transfer/mirror/cutover/Cutover.ts"
 import { follow } from "@chronik-effect/transfer/mirror/Follow.ts"
@@ -25,15 +25,17 @@ import { isSet } from "../../args/Flags.ts"
 import { readDuration } from "../../args/Time.ts"
 import { accessOf, clientConfigOf, passwordLogin } from "../../connect/ClientAccess.ts"
 import { CLUSTER } from "../../connect/ClientFlags.ts"
+import { confirm } from "../../connect/Confirm.ts"
 import { bootstrapOf } from "../../connect/WithClient.ts"
 import { printDryRun } from "../../render/dryRun.ts"
 import { withClusters } from "./MirrorClients.ts"
-import { followersOf } from "./MirrorFollowers.ts"
+import { followersOf, forgottenSkips } from "./MirrorFollowers.ts"
 import { makePlan, renderPlan, tryPlan } from "./MirrorPlan.ts"
 import { MirrorProgress, stageOf } from "./MirrorProgress.ts"
 import {
   addsTopics,
   cutoverWants,
+  forgottenTopics,
   mirrorWants,
   SELECTION_KEY,
   Selection,
@@ -160,10 +162,19 @@ export function mirror(parsed: Parsed): Promise<number> {
       )
       if (leftOut.length > 0 && !isRestart) return yield* Effect.fail(usage(leftOut))
     }
+    const warnings = [
+      ...naming(
+        "The last start left out these topics, but this one does not",
+        forgottenTopics(selection, saved ?? selection, names)
+      ),
+      ...forgottenSkips(parsed, mirror)
+    ]
     if (isDryRun) {
+      warnings.forEach(output.warn)
       if (!isJson) print("Nothing was written. To start, run the command without --dry-run.")
       return 0
     }
+    yield* confirm(parsed, [{ effects: [], warnings, unknowns: [] }])
     yield* mirror.state.set([
       [SELECTION_KEY, selection],
       ...deleted.map((name) => [movedKey(name), undefined] as const)
@@ -242,5 +253,5 @@ export async function cutOver(parsed: Parsed): Promise<number> {
       : "This run saw no new record in the source. It cannot see a client that is idle now and resumes later."
   ]
   print(isSet(parsed, "json") ? JSON.stringify(report) : lines.filter((line) => line !== false))
-  return 0
+  return report.findings.some(({ reason }) => reason._tag === "late-writes") ? EXIT_LOSSES : 0
 }

@@ -51,6 +51,13 @@ const reading = <A>(read: () => A | Promise<A>): Effect.Effect<A, CliFailure> =>
     (error) => (error instanceof CliFailure ? Effect.fail(error) : Effect.die(error))
   )
 
+/** Returns a warning for each `--skip` of the last start that this one lacks. */
+export const forgottenSkips = ({ flags }: Parsed, { state }: Mirror): ReadonlyArray<string> =>
+  (state.get(CHOICES, Choices)?.skipped ?? [])
+    .filter((kind) => !flags.get("skip")?.some((given) => given.toLowerCase() === kind))
+    .filter((kind) => kind !== "schemas" || !flags.has("from-schema-registry"))
+    .map((kind) => `The last start had ${flagText({ "--skip": kind })}, but this one does not.`)
+
 function choicesOf(
   parsed: Parsed,
   mirror: Mirror,
@@ -67,9 +74,6 @@ function choicesOf(
   )
   if (inFlag !== undefined && skipped.includes("schemas"))
     throw usage("--from-schema-registry cannot be combined with --skip schemas.")
-  for (const kind of isCutover ? [] : (saved?.skipped ?? []))
-    if (!skipped.includes(kind))
-      mirror.warn(`The last start had ${flagText({ "--skip": kind })}, but this one does not.`)
   if (isCutover && saved) skipped.push(...saved.skipped.filter((kind) => kind !== "schemas" || inFlag === undefined))
   const text = inFlag ?? (isCutover ? saved?.registry : undefined) ?? inFile ?? saved?.registry
   if (text === undefined || skipped.includes("schemas")) return { skipped }

@@ -54,6 +54,17 @@ export function addsTopics(selection: Selection, saved: Selection, names: Readon
   return names.some((name) => now.wantsTopic(name, false) && !before.wantsTopic(name, false))
 }
 
+/** Returns the topics that the last start left out, and that only a missing flag adds. */
+export function forgottenTopics(
+  selection: Selection,
+  saved: Selection,
+  names: ReadonlyArray<string>
+): ReadonlyArray<string> {
+  const isNamed = matcher(selection.topic.filter((pattern) => !saved.topic.includes(pattern)))
+  const [now, before] = [mirrorWants(selection), mirrorWants(saved)]
+  return names.filter((name) => now.wantsTopic(name, false) && !before.wantsTopic(name, false) && !isNamed(name))
+}
+
 /** A wildcard never adds a topic that the mirror has left out. */
 export function cutoverWants(selection: Selection, saved: Selection): Wants {
   const [own, mirror] = [mirrorWants(selection), mirrorWants(saved)]
