@@ -76,6 +76,12 @@ export function readCommandConfig(path: string, dashes: string = "--"): ClientCo
   if (misspelled !== undefined && !properties.has(PROTOCOL)) {
     throw usage(`${path} has the unknown property ${misspelled}. Did you mean ${PROTOCOL}?`)
   }
+  const store = [...unused].find((name) => /^ssl\.((trust|key)store\.|(certificate|key)\.location)/.test(name))
+  if (store !== undefined && !properties.has(PROTOCOL)) {
+    throw usage(
+      `${path} has ${nameToShow(store)}, but no ${PROTOCOL}, so the connection would have no TLS. Set ${PROTOCOL} to SSL, SASL_SSL or PLAINTEXT.`
+    )
+  }
   const protocol = readChoice(take(PROTOCOL) ?? "PLAINTEXT", `${PROTOCOL} in ${path}`, SECURITY_PROTOCOLS)
   const sasl = protocol.startsWith("SASL") ? saslIn(path, dashes, take) : undefined
   const tls = protocol.endsWith("SSL") ? tlsIn(path, take) : undefined

@@ -62,6 +62,7 @@ describe("produce", () => {
     ["-K :", utf16("\ufeffa:1\r\n"), [], /^error: .* UTF-16/],
     ["-K :", utf16("a:1\n"), [], /^error: .* UTF-16/],
     ["-k a", utf16("one\n").swap16(), [], /^error: .* UTF-16/],
+    ["--json --tombstones", '{"key":"a","value":""}', [], /^error: --tombstones cannot be combined with --json/],
     ["--whole -K :", "a:1", [[null, "a:1"]], /--key-separator has no effect with --whole/],
     ["--json", '{"timestamp":-9007199254740991}\n{}', [], /INVALID_TIMESTAMP/]
   ])("%s reads input %#", async (flags, content, records, message) => {
@@ -135,6 +136,8 @@ const RESET = "group reset g --topic"
 it.each([
   [config("security.protocol=SASL_SLL"), 2, 'Did you mean "SASL_SSL"'],
   [config("security_protocol=SSL"), 2, "Did you mean security.protocol"],
+  [config("ssl.truststore.location=ca.pem"), 2, "but no security.protocol"],
+  [config("ssl.truststore.location=ca.pem\nsecurity.protocol=PLAINTEXT"), 0, "have no effect"],
   [config(LOGIN), 0, "is PLAINTEXT, have no effect: sasl.jaas.config"],
   [config(`# Müller\nsecurity.protocol=sasl_plaintext\n${LOGIN}`), 0, "does not use SASL"],
   [config(Buffer.from("# Müller", "latin1")), 2, "not valid UTF-8 (line 1). Save it as UTF-8."],

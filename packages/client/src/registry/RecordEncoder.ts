@@ -51,17 +51,26 @@ const partEncoder = Effect.fnUntraced(function* (
   }
   const { codec } = yield* codecOf(client, found)
   const strict = new TextDecoder("utf-8", { fatal: true })
-  const messageFor = (original: string | null | undefined): string | undefined => {
-    if (original === undefined || codec.messages === undefined) return choice.message
+  const messageFor = (
+    original: string | null | undefined,
+    name: string
+  ): Result.Result<string | undefined, RegistryError> => {
+    if (original === undefined || codec.messages === undefined) return Result.succeed(choice.message)
     const { _tag, message } = chooseMessage(codec.messages, original, choice.message)
-    if (_tag === "same") return message
+    if (_tag === "same") return Result.succeed(message)
     const why = {
       overridden: `A ${part} has the message type ${original}, and you have named another one`,
       missing: `A ${part} has the message type ${original}, which ${schema} lacks`,
       unknown: `A ${part} has no "${part}Message" field, and ${schema} has several messages`
     }[_tag]
-    warn(`${why}. Its copy gets the type ${message ?? codec.messages[0]?.fullName}.`)
-    return message
+    if (_tag !== "overridden") {
+      const flag = part === "key" ? "--key-schema-message" : "--schema-message"
+      return Result.fail(
+        rejected(`${why}. Name the message of ${name} in its "${part}Message" field, or with ${flag}.`)
+      )
+    }
+    warn(`${why}. Its copy gets the type ${message}.`)
+    return Result.succeed(message)
   }
   const encoder: RecordEncoder = (record, name) => {
     const bytes = record[part]
@@ -70,7 +79,9 @@ const partEncoder = Effect.fnUntraced(function* (
     // Readers prefer this header to the prefix, so a copied one would name the wrong schema.
     const headers = record.headers?.filter(({ key }) => key !== `__${part}_schema_id`) ?? []
     return Result.try({ try: () => strict.decode(bytes), catch: () => rejected(`${what}: it is not JSON text.`) }).pipe(
-      Result.flatMap((text) => encodeText(codec, text, messageFor(record.originals?.[part]), what)),
+      Result.flatMap((text) =>
+        Result.flatMap(messageFor(record.originals?.[part], name), (message) => encodeText(codec, text, message, what))
+      ),
       Result.map((payload) => ({ ...record, [part]: frame(found.id, payload), headers }))
     )
   }

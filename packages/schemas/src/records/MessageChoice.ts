@@ -1,7 +1,7 @@
 /**
  * Chooses the Protobuf message for the copy of a record.
  *
- * **Invariant** Only the case `same` may go without a warning.
+ * **Invariant** `overridden` needs a warning, and `missing` and `unknown` are errors.
  */
 import type { MessageName } from "../model/SchemaFormat.ts"
 

@@ -64,12 +64,14 @@ function inputFormatOf(parsed: Parsed): InputFormat {
   const keySeparator = bytesOf(textOf(parsed, "key-separator"))
   if (keySeparator?.length === 0)
     throw usage('--key-separator is empty. Give the text between key and value, such as ":".')
+  if (isSet(parsed, "tombstones") && isSet(parsed, "json") && !isSet(parsed, "whole"))
+    throw usage('--tombstones cannot be combined with --json. In JSON, a tombstone has "value": null.')
   warnIfOverridden(
     parsed,
     isSet(parsed, "whole")
       ? { whole: ["json", "key-separator"] }
       : isSet(parsed, "json")
-        ? { json: ["key-separator", "tombstones"] }
+        ? { json: ["key-separator"] }
         : { "key-separator": ["key"] }
   )
   const key = textOf(parsed, "key")

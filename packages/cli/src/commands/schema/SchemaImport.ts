@@ -8,6 +8,7 @@ import { type ClientTls, tlsProblem } from "@chronik-effect/platform/net/NetClie
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { checkImport, importRegistry, withRetries } from "@chronik-effect/transfer/schemas/Import.ts"
+import { importText } from "@chronik-effect/transfer/schemas/ImportReason.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Parsed } from "../../args/Command.ts"
@@ -19,6 +20,13 @@ import { printDryRun } from "../../render/dryRun.ts"
 
 const LINES_MAX = 20
 const FREEING = '"schema delete --permanent" frees an id or a version.'
+
+const SOURCE_EMPTY = { _tag: "source-empty" } as const
+
+const nothingToCopy = (): CliFailure =>
+  new CliFailure(`${importText(SOURCE_EMPTY)} Check --from, and the permissions of the source's user.`, EXIT_FAILED, {
+    reason: SOURCE_EMPTY
+  })
 
 function sourceTls(parsed: Parsed, urls: ReadonlyArray<URL>): ClientTls | undefined {
   const [authorities, cert] = ["from-tls-ca", "from-tls-cert"].map((flag) => {
@@ -47,6 +55,7 @@ function showImport(
       ...conflicts.map((one) => `  - ${one}`),
       FREEING
     ])
+  if (warnings.includes(importText(SOURCE_EMPTY))) throw nothingToCopy()
   const effects = steps.map(({ scope, versions }) =>
     versions.length > 0
       ? `${plural(versions.length, "version")} of ${scope} will be copied.`
@@ -83,6 +92,7 @@ export async function importSchemas(parsed: Parsed): Promise<number> {
     "The copy is incomplete. Run the command again to continue it."
   )
   const { subjects, versions, changed, problems, warnings } = report
+  if (versions === 0 && problems.length === 0) throw nothingToCopy()
   if (isJson) {
     print(JSON.stringify(report))
     return problems.length === 0 ? 0 : EXIT_FAILED

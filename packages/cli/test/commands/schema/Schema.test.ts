@@ -38,6 +38,15 @@ const order = (...more: ReadonlyArray<object>) => ({
 })
 
 describe("schema", () => {
+  it.each([[[]], [["--dry-run"]]])("fails to import a registry that shows no schema %j", async (flags) => {
+    await using source = await startBroker({ schemaRegistry: true })
+    await using target = await startBroker({ schemaRegistry: true })
+    expect(await at(() => target)("schema", "import", "--from", source.schemaRegistryUrl!, ...flags)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("The source has no schemas")
+    })
+  })
+
   it("imports another registry, and fails if the copy is not true", async () => {
     await using source = await startBroker({ schemaRegistry: true })
     const register = (where: typeof cli, type: string) =>
@@ -192,8 +201,13 @@ describe("records", () => {
         "-f",
         file(topic, input)
       )
-      const records = (await cli("consume", topic, "--json")).stdout.match(/.+/g)!.map((line) => JSON.parse(line))
-      return { code, stderr, types: records.map(({ valueMessage }) => valueMessage).join(), key: records[0].keyMessage }
+      const records = (await cli("consume", topic, "--json")).stdout.match(/.+/g)?.map((line) => JSON.parse(line)) ?? []
+      return {
+        code,
+        stderr,
+        types: records.map(({ valueMessage }) => valueMessage).join(),
+        key: records[0]?.keyMessage
+      }
     }
 
     it("keep their types in a schema with another order and package", async () => {
@@ -203,16 +217,22 @@ describe("records", () => {
     })
 
     it.each([
-      ["--schema lacking --key-schema events", /^warning: .* old.Canceled, which .* lacks. .* type shop.Placed.\n$/],
       ["--schema events --schema-message Placed --key-schema events", /^warning: .* named another one.*\n$/],
       ["--schema reordered", /^warning: Without --key-schema, a key keeps the schema id.*\n$/]
     ])("warn once if %s changes their meaning", async (flags, warning) => {
       expect(await copy(lines, flags)).toMatchObject({ code: 0, stderr: expect.stringMatching(warning) })
     })
 
-    it("warn if the input does not name their types", async () => {
-      const { stderr } = await copy('{"valueJson":{"id":"7"}}', "--schema events")
-      expect(stderr).toContain('has no "valueMessage" field')
+    it("get no guessed type", async () => {
+      const rejected = (why: RegExp) => ({ code: 2, types: "", stderr: expect.stringMatching(why) })
+      const unnamed = '{"valueJson":{"id":"7"}}'
+      expect(await copy(unnamed, "--schema events")).toMatchObject(
+        rejected(/no "valueMessage" field.*--schema-message/)
+      )
+      expect(await copy(unnamed, "--schema events --schema-message Placed")).toMatchObject({ code: 0, stderr: "" })
+      expect(await copy(lines, "--schema lacking --key-schema events")).toMatchObject(
+        rejected(/old.Canceled, which .* lacks/)
+      )
     })
   })
 
