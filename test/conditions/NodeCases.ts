@@ -140,6 +140,7 @@ export const NODE_CASES: Cases<NodeReason> = {
     const { report } = await site.start(
       withListener("SASL_PLAINTEXT", {
         "sasl.enabled.mechanisms": "OAUTHBEARER",
+        "sasl.oauthbearer.allow.unverified.audience": "true",
         "sasl.oauthbearer.allow.unverified.issuer": "true",
         "sasl.oauthbearer.jwks.endpoint.url": url,
         "sasl.oauthbearer.jwks.endpoint.refresh.ms": 100

@@ -35,7 +35,6 @@ const DIFFERENT: Readonly<Record<string, string>> = {
   "ssl.truststore.type": "the format is detected",
   "socket.listen.backlog.size": "clients that all reconnect at once are not rejected",
   "process.roles": "every node is a broker; the voters are the controllers",
-  "sasl.oauthbearer.allow.unverified.audience": "unset, so that a configuration without an audience keeps working",
   "sasl.enabled.mechanisms": "no Kerberos"
 }
 

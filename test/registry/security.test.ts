@@ -72,6 +72,7 @@ it("accepts Bearer tokens if the listener has OAUTHBEARER", async () => {
     config: {
       listeners: "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0",
       "schema.registry.listener.name": "sasl_plaintext",
+      "sasl.oauthbearer.allow.unverified.audience": "true",
       "sasl.oauthbearer.allow.unverified.issuer": "true",
       "sasl.oauthbearer.jwks.endpoint.url": pathToFileURL(keys).href
     }

@@ -33,6 +33,7 @@ const token = await claims.setExpirationTime("1h").sign(privateKey)
 const keys = pathToFileURL(file(JSON.stringify({ keys: [await exportJWK(publicKey)] }))).href
 const secured = {
   listeners: "SASL_PLAINTEXT://127.0.0.1:0",
+  "sasl.oauthbearer.allow.unverified.audience": "true",
   "sasl.oauthbearer.allow.unverified.issuer": "true",
   "sasl.oauthbearer.jwks.endpoint.url": keys
 }

@@ -125,6 +125,7 @@ describe("combined settings", () => {
     ["sasl.kerberos.service.name=kafka", "configures Kerberos"],
     ["sasl.enabled.mechanisms=OAUTHBEARER", "Set sasl.oauthbearer.jwks.endpoint.url"],
     ["sasl.oauthbearer.jwks.endpoint.url=file:/keys.json", "Set sasl.oauthbearer.expected.issuer."],
+    ["sasl.oauthbearer.jwks.endpoint.url=file:/keys.json", "Set sasl.oauthbearer.expected.audience."],
     ["ssl.enabled.protocols=TLSv1.1", "Expected TLSv1.2"],
     ["max.connections.per.ip.overrides=example.com:1", "Expected IP addresses"],
     ["sasl.jaas.config=com.example.LdapLoginModule required;", "login module other than"]
@@ -134,7 +135,11 @@ describe("combined settings", () => {
 
   it.each(["audience", "issuer"])("need an expected %s if it must be verified", (claim) => {
     const strict = `sasl.oauthbearer.allow.unverified.${claim}=false`
-    const keys = "sasl.oauthbearer.jwks.endpoint.url=file:/keys.json\nsasl.oauthbearer.allow.unverified.issuer=true"
+    const keys = [
+      "sasl.oauthbearer.jwks.endpoint.url=file:/keys.json",
+      "sasl.oauthbearer.allow.unverified.audience=true",
+      "sasl.oauthbearer.allow.unverified.issuer=true"
+    ].join("\n")
     for (const prefix of ["", "listener.name.sasl_ssl.oauthbearer."])
       expect(() => properties(LISTENERS, keys, prefix + strict)).toThrow(`Set sasl.oauthbearer.expected.${claim}.`)
     for (const lines of [[strict], [keys], [keys, strict, `sasl.oauthbearer.expected.${claim}=a`]])

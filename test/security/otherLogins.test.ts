@@ -140,6 +140,7 @@ it("the plan of a removal names every login that remains, and asks about none th
   const config = {
     "sasl.jaas.config": ADMIN,
     "delegation.token.secret.key": "a key for tokens",
+    "sasl.oauthbearer.allow.unverified.audience": "true",
     "sasl.oauthbearer.allow.unverified.issuer": "true",
     "sasl.oauthbearer.jwks.endpoint.url": `file://${file("keys.json", keys)}`,
     ...(await mutualTls()),

@@ -26,6 +26,7 @@ it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted, an
   await using broker = await startEmbedded({
     config: {
       listeners: "SASL_PLAINTEXT://127.0.0.1:0",
+      "sasl.oauthbearer.allow.unverified.audience": "true",
       "sasl.oauthbearer.allow.unverified.issuer": "true",
       "sasl.oauthbearer.jwks.endpoint.url": url,
       "connections.max.reauth.ms": "4000"

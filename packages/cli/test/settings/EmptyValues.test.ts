@@ -9,6 +9,7 @@ const SECURED = [
   "ssl.truststore.location=/ca.pem",
   "ssl.cipher.suites=TLS_AES_256_GCM_SHA384",
   "sasl.oauthbearer.jwks.endpoint.url=file:/keys.json",
+  "sasl.oauthbearer.expected.audience=kafka",
   "sasl.oauthbearer.expected.issuer=us",
   "allow.everyone.if.no.acl.found=true"
 ]

@@ -61,14 +61,13 @@ export const SASL_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "sasl.oauthbearer.expected.audience",
     "list",
     "",
-    "The accepted audiences. A token's aud claim must contain one of them. If the list is empty, a token must " +
-      "have no audience.",
+    "The accepted audiences. A token's aud claim must contain one of them.",
     KAFKA
   ),
   define(
     "sasl.oauthbearer.allow.unverified.audience",
     "boolean",
-    null,
+    "false",
     "Applies if sasl.oauthbearer.expected.audience is empty. With true, a token may have any audience. With false, a node that accepts tokens does not start.",
     KAFKA
   ),

@@ -236,7 +236,7 @@ const checkTokenClaims = (broker: BrokerConfig, listener: string, report: Report
   if (!view.text("sasl.oauthbearer.jwks.endpoint.url") || !view.list(MECHANISMS).includes("OAUTHBEARER")) return
   for (const claim of ["audience", "issuer"]) {
     const [allow, expected] = [`sasl.oauthbearer.allow.unverified.${claim}`, `sasl.oauthbearer.expected.${claim}`]
-    if (booleanOf(view.text(allow) ?? "true") || listElements(view.text(expected) ?? "").length > 0) continue
+    if (booleanOf(view.text(allow) ?? "false") || listElements(view.text(expected) ?? "").length > 0) continue
     report(
       allow,
       `The listener ${listener} accepts tokens, but has no ${claim} to verify. Set ${expected}. To accept any ${claim}, set ${allow}=true.`

@@ -6,7 +6,6 @@
  * acknowledge, but kafkajs mistakes that status for success, and no client needs it.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import { describeKeyError, type KeySetOptions, openKeySet } from "./KeySet.ts"
@@ -18,9 +17,8 @@ export interface TokenRules {
   readonly keys: string
   readonly keysMaxAgeMs: number
   readonly issuer: string | undefined
+  /** Empty only if the settings explicitly allow any audience. */
   readonly audiences: ReadonlyArray<string>
-  /** Applies if `audiences` is empty. */
-  readonly acceptsAnyAudience: boolean
   readonly nameClaim: string
   readonly clockSkewSeconds: number
 }
@@ -33,7 +31,6 @@ export const tokenRules = (broker: BrokerConfig): TokenRules | undefined => {
     keysMaxAgeMs: broker.integer("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
     issuer: broker.text("sasl.oauthbearer.expected.issuer") || undefined,
     audiences: broker.list("sasl.oauthbearer.expected.audience"),
-    acceptsAnyAudience: booleanOf(broker.text("sasl.oauthbearer.allow.unverified.audience") ?? "false"),
     nameClaim: broker.text("sasl.oauthbearer.sub.claim.name") ?? "sub",
     clockSkewSeconds: broker.integer("sasl.oauthbearer.clock.skew.seconds")
   }
@@ -54,10 +51,6 @@ const makeCheck = async (rules: TokenRules, environment: Environment): Promise<C
       ...(rules.issuer === undefined ? {} : { issuer: rules.issuer }),
       ...(rules.audiences.length === 0 ? {} : { audience: [...rules.audiences] })
     })
-    // RFC 7519, 4.1.3: a receiver that is not among the audiences must reject the token.
-    if (rules.audiences.length === 0 && !rules.acceptsAnyAudience && payload.aud !== undefined) {
-      throw new Error("it has an audience, but sasl.oauthbearer.expected.audience is not set")
-    }
     const name = payload[rules.nameClaim]
     if (typeof name !== "string" || name === "")
       throw new Error(`its claim ${rules.nameClaim} is not a non-empty string`)

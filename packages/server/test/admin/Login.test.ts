@@ -71,6 +71,7 @@ it("accepts a password or a token, with a certificate if the listener requires o
     listeners: "SASL_SSL://127.0.0.1:0",
     "listener.name.sasl_ssl.ssl.client.auth": "required",
     "sasl.jaas.config": 'user_alice="secret"',
+    "sasl.oauthbearer.allow.unverified.audience": "true",
     "sasl.oauthbearer.allow.unverified.issuer": "true",
     "sasl.oauthbearer.jwks.endpoint.url": pathToFileURL(keys).href
   })

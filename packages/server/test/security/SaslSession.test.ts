@@ -111,8 +111,7 @@ it("supports the oldest handshake, after which tokens come without a header", as
 
 it.for([
   { audience: { "sasl.oauthbearer.expected.audience": "kafka" }, own: 60, others: 58 },
-  { audience: { "sasl.oauthbearer.allow.unverified.audience": "true" }, own: 60, others: 60 },
-  { audience: {}, own: 58, others: 58 }
+  { audience: { "sasl.oauthbearer.allow.unverified.audience": "true" }, own: 60, others: 60 }
 ])("accepts tokens signed with known keys, for as long as they are valid (%#)", async ({ audience, own, others }) => {
   const [known, stranger] = [await generateKeyPair("RS256"), await generateKeyPair("RS256")]
   const file = join(tmpdir(), `chronik-keys-${process.pid}.json`)

@@ -90,7 +90,6 @@ export const OTHER_DEFAULTS: ReadonlyMap<string, string> = new Map([
   ],
   ["offsets.topic.replication.factor", "A single node works without configuration."],
   ["sasl.enabled.mechanisms", "Kerberos is not supported."],
-  ["sasl.oauthbearer.allow.unverified.audience", "Unset, so that a configuration without an audience keeps working."],
   ["socket.listen.backlog.size", "Many clients can connect at the same time."],
   ["ssl.endpoint.identification.algorithm", "The CA and the cluster secret identify a node."],
   ["ssl.keystore.type", "The file format is detected automatically."],

@@ -56,6 +56,7 @@ export const withSecuredBroker = async <A>(
       `ssl.truststore.location=${at("ca.pem")}`,
       `sasl.jaas.config=required user_${USER}="${PASSWORD}";`,
       `sasl.oauthbearer.jwks.endpoint.url=file:${at("keys.json")}`,
+      "sasl.oauthbearer.allow.unverified.audience=true",
       "sasl.oauthbearer.allow.unverified.issuer=true",
       ...Object.entries(config).map(([name, value]) => `${name}=${value}`)
     ].join("\n")
