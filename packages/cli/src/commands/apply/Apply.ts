@@ -83,7 +83,8 @@ const exportState = Effect.fnUntraced(function* (
       "The export may lack topics, because ACLs can hide topics from you. A user who sees more must not prune with it."
     )
   print(exportLines(state))
-  return missing.length > 0 ? EXIT_LOSSES : 0
+  // A broker without the API has no such section.
+  return missing.some(([, { kind }]) => kind !== "unsupported") ? EXIT_LOSSES : 0
 })
 
 const callerOf = Effect.fnUntraced(function* (

@@ -112,6 +112,32 @@ const select = Effect.fnUntraced(function* (
   return { mirror, queues: survey.follower(mirror, isCutover), companions: survey.companions }
 })
 
+interface Known {
+  readonly saved: Selection | undefined
+  readonly names: ReadonlyArray<string>
+  readonly companions: ReadonlyArray<string>
+}
+
+const checkSelection = Effect.fnUntraced(function* (
+  parsed: Parsed,
+  { saved, names, companions }: Known,
+  warn: Mirror["warn"]
+): Effect.fn.Return<void, CliFailure> {
+  const [isDryRun, selection] = [isSet(parsed, "dry-run"), selectionOf(parsed)]
+  for (const flag of ["topic", "skip-topic"] as const) {
+    const known = flag === "topic" ? names : [...names, ...companions]
+    // A topic that was deleted since the last start must not stop the others.
+    const added = selection[flag].filter((pattern) => !saved?.[flag].includes(pattern))
+    const mistakes = unmatched(flag, added, known, SOURCE_TOPIC)
+    if (mistakes.length > 0) return yield* Effect.fail(usage(mistakes))
+    unmatched(flag, selection[flag], known, SOURCE_TOPIC).forEach(warn)
+  }
+  const before = flagsOf(Object.entries(saved ?? selection))
+  const replaces = isDryRun ? "Without --dry-run, this selection would replace" : "This selection replaces"
+  if (JSON.stringify(before) !== JSON.stringify(flagsOf(Object.entries(selection))))
+    warn(`${replaces} that of the last start: ${flagText(before) || "all topics and groups"}.`)
+})
+
 export function mirror(parsed: Parsed): Promise<number> {
   const [isJson, isDryRun, selection] = [isSet(parsed, "json"), isSet(parsed, "dry-run"), selectionOf(parsed)]
   const bytesPerSecond = quantity(parsed, "throttle", 1_024, 2 ** 40)
@@ -126,18 +152,7 @@ export function mirror(parsed: Parsed): Promise<number> {
   const program = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClient) {
     const { clusters, saved, names, targetNames } = yield* open(source, target, output.warn)
     const { mirror, queues, companions } = yield* select(clusters, mirrorWants(selection), false)
-    for (const flag of ["topic", "skip-topic"] as const) {
-      const known = flag === "topic" ? names : [...names, ...companions]
-      // A topic that was deleted since the last start must not stop the others.
-      const added = selection[flag].filter((pattern) => !saved?.[flag].includes(pattern))
-      const mistakes = unmatched(flag, added, known, SOURCE_TOPIC)
-      if (mistakes.length > 0) return yield* Effect.fail(usage(mistakes))
-      unmatched(flag, selection[flag], known, SOURCE_TOPIC).forEach(output.warn)
-    }
-    const before = flagsOf(Object.entries(saved ?? selection))
-    const replaces = isDryRun ? "Without --dry-run, this selection would replace" : "This selection replaces"
-    if (JSON.stringify(before) !== JSON.stringify(flagsOf(Object.entries(selection))))
-      output.warn(`${replaces} that of the last start: ${flagText(before) || "all topics and groups"}.`)
+    yield* checkSelection(parsed, { saved, names, companions }, output.warn)
     const followers = [queues, ...(yield* followersOf(parsed, mirror, clientConfigOf(parsed, "from-"), false))]
     const deleted = names.filter(
       (name) => !targetNames.has(name) && mirror.wantsTopic(name, false) && movedId(mirror.state, name)
