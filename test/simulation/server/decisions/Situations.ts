@@ -108,7 +108,7 @@ export function blindFollower(world: Deployment): void {
 export async function stuckGroups(world: Deployment): Promise<void> {
   shop(world)
   world.ask((kafka) => setGroupOffsets(kafka, "audit", offsetsIn("orders", 2, 0)))
-  await world.must("topic delete-records orders -p 0 --before-offset 1")
+  await world.must("topic delete-records orders -p 0 --before-offset 1 --yes")
   const member = { groupId: "billing", memberId: "member", memberEpoch: 0, rebalanceTimeoutMs: LONG_MS }
   const request = { ...member, subscribedTopicNames: ["orders"], topicPartitions: [] }
   world.ask((kafka) => kafka.atCoordinator("billing", (one) => one.request(ConsumerGroupHeartbeatApi, request)))
