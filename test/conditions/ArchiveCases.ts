@@ -110,7 +110,7 @@ export const ARCHIVE_CASES: Cases<ArchiveReason> = {
   "archive-read-only": async (site) => {
     const { store } = await startArchiving(site)
     await site.restart(archivingTo(store, { "archive.read.only": true }))
-    return { remedy: () => site.restart(archivingTo(store)) }
+    return { remedy: () => site.restart(archivingTo(store, { ...FREQUENT, "archive.read.only": false })) }
   },
   "archive-unreadable": async (site) => {
     const { store } = await startArchiving(site)

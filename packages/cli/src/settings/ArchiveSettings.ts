@@ -122,7 +122,9 @@ export function archiveOf(
   if (restore?.skipsDamaged)
     warnings.push("Remove --restore-skip-damaged after this restore, or the next one also drops what it cannot read.")
   if (archive !== undefined && booleanOf(broker.get("archive.read.only") ?? "false"))
-    warnings.push("With archive.read.only, nothing is backed up or offloaded. Remove it unless this is a rehearsal.")
+    warnings.push(
+      "With archive.read.only, nothing is backed up or offloaded. Set it to false unless this is a rehearsal."
+    )
   return {
     ...(archive !== undefined && { archive: locate(archive, "--archive") }),
     ...(restore?.from !== undefined && { restore: { ...restore, from: locate(restore.from, "--restore-from") } })

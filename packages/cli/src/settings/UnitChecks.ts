@@ -14,14 +14,16 @@ function withClearUnit(name: string, text: string): string {
 
 /**
  * Checks the values that take effect. Kafka's properties and placeholders have no units, so a plain number there is the
- * only form that also works in Kafka, and gets a warning.
+ * only form that also works in Kafka, and stops the start only if it lowers the retention of stored data.
  */
 export function checkUnits({ draft, written, problems, warnings }: Resolution): void {
   for (const [name, { text, where, isProperty }] of written) {
     const value = (hasPlaceholder(text) ? (draft.broker.get(name) ?? "") : text).trim()
     for (const { message } of unitFindings(name, value)) {
-      if ((isProperty || hasPlaceholder(text)) && /^\d+$/.test(value)) warnings.push(message)
-      else problems.push(`${where}: ${message} To confirm the value, write ${name}=${withClearUnit(name, value)}.`)
+      if ((isProperty || hasPlaceholder(text)) && /^\d+$/.test(value)) {
+        warnings.push(message)
+        draft.doubtfulConfigs = [...(draft.doubtfulConfigs ?? []), name]
+      } else problems.push(`${where}: ${message} To confirm the value, write ${name}=${withClearUnit(name, value)}.`)
     }
   }
 }

@@ -9,6 +9,14 @@ import { variableOf } from "./Setting.ts"
 /** Without one of these, a node starts on another directory, alone, without a backup, or open to every client. */
 const VITAL = ["config", "data-dir", "archive", "peer", "listener", "tls-client-ca"]
 
+/** Without this, a restore takes the newest point. */
+const RESTORING = ["restore-at"]
+
+/** Words that people use for the same kind of value, as in CONFIG_FILE, DATA_PATH and RESTORE_TIME. */
+const KIND = /_(FILE|PATH|DIR|DIRECTORY|URL|LOCATION|AT|TIME)$/
+
+const isVariant = (written: string, meant: string): boolean => written.replace(KIND, "") === meant.replace(KIND, "")
+
 const withoutPrefix = (variable: string): string => variable.slice(variableOf("").length)
 
 /** A setting that another source has given is not lost. `known` has the names of all variables. */
@@ -30,7 +38,9 @@ export function rejectLostVariables(
     if (nonEmptyEnv(env, name) === undefined) {
       if (unset.includes(name)) problems.push(`The variable ${name} is empty. Give it a value, or unset it.`)
     } else if (!known.includes(name)) {
-      const meant = nearMiss(withoutPrefix(name), unset.map(withoutPrefix))
+      const candidates = [...unset, ...(draft.restore ? RESTORING.map(variableOf) : [])].map(withoutPrefix)
+      const written = withoutPrefix(name)
+      const meant = nearMiss(written, candidates) ?? candidates.find((one) => isVariant(written, one))
       if (meant !== undefined) problems.push(`The variable ${name} is unknown. Did you mean ${variableOf(meant)}?`)
     }
   }

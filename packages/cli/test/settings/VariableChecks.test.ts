@@ -14,6 +14,9 @@ it.each(["data-dir", "host", "archive", "config"])("rejects an empty --%s", (nam
 
 it.each([
   ["CHRONIK_DATADIR", "CHRONIK_DATA_DIR"],
+  ["CHRONIK_DATA", "CHRONIK_DATA_DIR"],
+  ["CHRONIK_DATA_PATH", "CHRONIK_DATA_DIR"],
+  ["CHRONIK_CONFIG_FILE", "CHRONIK_CONFIG"],
   ["CHRONIK_PEERS", "CHRONIK_PEER"]
 ])("rejects %s for %s", (name, meant) => {
   expect(() => settledWith({ [name]: "a" }, {}, {})).toThrow(`Did you mean ${meant}?`)
@@ -24,4 +27,9 @@ it("accepts such a variable if the setting is not lost", () => {
   expect(settledWith(env, {}, { "data-dir": "/a" }).values.dataDir).toBe("/a")
   expect(settledWith(env, { "a.toml": 'data-dir = "/a"' }, { config: "a.toml" }).values.dataDir).toBe("/a")
   expect(settledWith(env, {}, { ephemeral: "true" }).values.durability).toBe("ephemeral")
+})
+
+it("rejects a misspelled time of a restore", () => {
+  const env = { CHRONIK_RESTORE_FROM: "/archive", CHRONIK_RESTORE_TIME: "2026-01-31T14:05:00Z" }
+  expect(() => settledWith(env, {}, {})).toThrow("Did you mean CHRONIK_RESTORE_AT?")
 })

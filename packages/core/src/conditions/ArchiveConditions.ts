@@ -263,9 +263,9 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
   "archive-read-only": {
     severity: "warning",
     summary: "The nodes run with archive.read.only, so nothing new is backed up or offloaded.",
-    remedy: "Unless this is a rehearsal, restart all nodes without archive.read.only.",
+    remedy: "Unless this is a rehearsal, restart all nodes with archive.read.only=false.",
     observation: () => "The archive is read-only, so nothing new is backed up or offloaded.",
-    advice: ["Unless this is a rehearsal, restart all nodes without archive.read.only."],
+    advice: ["Unless this is a rehearsal, restart all nodes with archive.read.only=false."],
     alerts
   },
   "archive-unreadable": {

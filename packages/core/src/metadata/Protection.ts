@@ -7,6 +7,7 @@
  */
 import { HashMap } from "effect"
 import { BrokerConfig } from "../config/BrokerConfig.ts"
+import { booleanOf } from "../config/ConfigDefinition.ts"
 import { ARCHIVE_RETENTION, KEEPING_CONFIGS, loweredConfigs, OFFSETS_RETENTION } from "../config/KeepingConfigs.ts"
 import type { Member } from "../raft/Entry.ts"
 import { flagText } from "../text/Command.ts"
@@ -24,6 +25,8 @@ export interface StartListener {
 /** A node's settings at its start. */
 export interface Start {
   readonly broker: BrokerConfig
+  /** The configs whose value may be meant in another unit. Such a value lowers no protection. */
+  readonly doubtful: ReadonlyArray<string>
   readonly listeners: ReadonlyArray<StartListener>
   /** `off` also stands for a node that only reads its archive. */
   readonly archive: "on" | "off" | "missing"
@@ -36,9 +39,11 @@ export interface Stored {
   readonly hasArchive: boolean
 }
 
+const READ_ONLY = "archive.read.only"
 const LISTENER_CONFIGS = ["listeners", "listener.security.protocol.map"]
 const RECORDED: ReadonlySet<string> = new Set([
   AUTHORIZER,
+  READ_ONLY,
   ...LISTENER_CONFIGS,
   ...KEEPING_CONFIGS.flatMap(({ names }) => names)
 ])
@@ -101,24 +106,23 @@ export const storedInArchive = (records: ReadonlyArray<Protection>, hasAcls: boo
 const hasNewValue = ({ configs }: Protection, { staticValues }: BrokerConfig, names: ReadonlyArray<string>): boolean =>
   names.some((name) => staticValues.has(name) && staticValues.get(name) !== configs[name])
 
-function missingConfigs(record: Protection, { broker, archive }: Start): ReadonlyArray<string> {
+function missingConfigs(record: Protection, { broker, doubtful, archive }: Start): ReadonlyArray<string> {
   const before = new BrokerConfig(
     broker.profile,
     new Map(Object.entries(record.configs)),
     broker.dynamicDefault,
     broker.dynamicOwn
   )
-  return loweredConfigs(before, broker)
-    .filter(
-      ({ names }) => !hasNewValue(record, broker, names) && (archive === "on" || !names.includes(ARCHIVE_RETENTION))
-    )
-    .map(({ names: [name], valueOn, deleted }) => {
-      const lower = valueOn(broker)
-      return (
-        `The data was kept with ${name}=${valueOn(before)}. Without that setting, this node would delete ` +
-        `${deleted(lower)}. Set it again, or confirm the change with ${name}=${lower}.`
-      )
-    })
+  return loweredConfigs(before, broker).flatMap(({ names, valueOn, deleted }) => {
+    const [name, lower] = [names[0]!, valueOn(broker)]
+    if (name === ARCHIVE_RETENTION && archive !== "on") return []
+    const kept = `The data was kept with ${name}=${valueOn(before)}.`
+    if (doubtful.includes(name))
+      return `${kept} Its new value would delete ${deleted(lower)}. Correct it, or confirm it with its unit: ${name}=${lower}ms.`
+    return hasNewValue(record, broker, names)
+      ? []
+      : `${kept} Without that setting, this node would delete ${deleted(lower)}. Set it again, or confirm the change with ${name}=${lower}.`
+  })
 }
 
 function missingLogins(record: Protection, { broker, listeners }: Start): ReadonlyArray<string> {
@@ -138,12 +142,18 @@ const NO_AUTHORIZER =
 const NO_ARCHIVE =
   'The data was kept in an archive, but this node would back up nothing. Set --archive again, or confirm the change with "--archive off".'
 
+const NO_REHEARSAL =
+  `This cluster ran with ${READ_ONLY}=true, as a rehearsal does. Without that setting, its data would replace the archived ` +
+  `cluster's in later restores. Set it again, or confirm the change with ${READ_ONLY}=false.`
+
 /** Returns one message for each protection that the start would lose only because a setting is missing. */
 export function missingProtection({ records, hasAcls, hasArchive }: Stored, start: Start): ReadonlyArray<string> {
   const hadAuthorizer = hasAcls || records.some(({ configs }) => configs[AUTHORIZER])
+  const wasReadOnly = records.some(({ configs }) => booleanOf(configs[READ_ONLY] ?? "false"))
   return [
     ...new Set(records.flatMap((record) => [...missingConfigs(record, start), ...missingLogins(record, start)])),
     ...(hasArchive && start.archive === "missing" ? [NO_ARCHIVE] : []),
+    ...(wasReadOnly && start.archive === "on" && !start.broker.staticValues.has(READ_ONLY) ? [NO_REHEARSAL] : []),
     ...(hadAuthorizer && !start.broker.staticValues.has(AUTHORIZER) ? [NO_AUTHORIZER] : [])
   ]
 }

@@ -129,7 +129,7 @@ const SCRUB_PASS: Codec<ScrubPass> = {
 
 /** The settings with which a node protects its data (`Protection.ts`). */
 export interface Protection {
-  /** Its static values of the authorizer, of the listeners, and of the configs that keep data. */
+  /** Its static values of the configs that `Protection.ts` compares. */
   readonly configs: Readonly<Record<string, string>>
   /** Whether any listener asks for a login. */
   readonly hasLogins: boolean

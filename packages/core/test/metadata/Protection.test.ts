@@ -7,6 +7,7 @@ type Configs = Record<string, string>
 
 const startWith = (configs: Configs, rest: Partial<Start> = {}): Start => ({
   broker: Result.getOrThrow(makeBrokerConfig("standalone", Object.entries(configs))),
+  doubtful: [],
   listeners: [],
   archive: "on",
   ...rest
@@ -26,6 +27,7 @@ describe("a missing config", () => {
     ["log.cleaner.delete.retention.ms", "86400001", "log.cleaner.delete.retention.ms=86400000"],
     ["offsets.retention.minutes", "10081", "offsets.retention.minutes=10080"],
     ["archive.retention.ms", "-1", "archive.retention.ms=604800000"],
+    ["archive.read.only", "true", "archive.read.only=false"],
     ["authorizer.class.name", "standard", "authorizer.class.name="]
   ] as const)("stops the start after %s=%s, and %s confirms the change", ([name, value, confirmation]) => {
     const before = startWith({ [name]: value })
@@ -51,6 +53,12 @@ describe("a missing config", () => {
       expect.stringContaining("log.retention.ms=86400000")
     ])
     expect(problems(before, startWith({ "log.retention.hours": "48" }))).toEqual([])
+  })
+
+  it("is not replaced by a lower value in a doubtful unit", () => {
+    const doubted = startWith({ "log.retention.ms": "365" }, { doubtful: ["log.retention.ms"] })
+    expect(problems(startWith({}), doubted)).toEqual([expect.stringContaining("log.retention.ms=365ms")])
+    expect(problems(doubted, doubted)).toEqual([])
   })
 
   it("does not matter for an archive that the node does not write", () => {

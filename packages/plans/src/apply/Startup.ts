@@ -23,7 +23,7 @@ import { type Declared, NO_PRUNING } from "./State.ts"
 import { type FileSource, readStateFile, type StateFile } from "./StateFile.ts"
 import { type Survey, survey } from "./Survey.ts"
 
-const ADVICE = 'Correct the file, or confirm it once with "chronik-effect apply FILE --yes".'
+const ADVICE = 'Correct the file, or start once without --apply, and confirm it with "chronik-effect apply FILE --yes".'
 
 export interface StartingBroker {
   /** The number of nodes, if it cannot grow. */

@@ -13,6 +13,8 @@ import * as Result from "effect/Result"
 import type { WriteTarget, Written } from "./WriteTarget.ts"
 
 const READ_UNCOMMITTED = 0
+/** Bounds the memory of a write, because its copies number keys times partitions. */
+const COPIES_MAX = 20_000
 
 const isUnplacedTombstone = ({ key, value, partition }: Written): boolean => !!key && !value && partition === undefined
 
@@ -24,9 +26,27 @@ export const mayCompact = ({ rules }: WriteTarget): Effect.Effect<boolean> =>
 export const inEveryPartition = <R extends Written>(record: R, first: number, partitions: number): ReadonlyArray<R> =>
   Array.from({ length: partitions }, (_, at) => ({ ...record, partition: (first + at) % partitions }))
 
+function* slicesOf<R extends Written>(
+  records: ReadonlyArray<R>,
+  hashed: number,
+  partitions: number
+): Generator<ReadonlyArray<R>> {
+  let slice: Array<R> = []
+  for (const record of records) {
+    if (slice.length >= COPIES_MAX) {
+      yield slice
+      slice = []
+    }
+    if (!isUnplacedTombstone(record)) slice.push(record)
+    else for (const copy of inEveryPartition(record, partitionOfKey(record.key!, hashed), partitions)) slice.push(copy)
+  }
+  yield slice
+}
+
+/** Returns the records in slices, which must be written in order. */
 export type SpreadTombstones = <R extends Written>(
   records: ReadonlyArray<R>
-) => Effect.Effect<ReadonlyArray<R>, ClientError>
+) => Effect.Effect<Iterable<ReadonlyArray<R>>, ClientError>
 
 /**
  * Returns a function that adds the copies of tombstones to the next records of a write. The earlier ones must be written.
@@ -39,13 +59,13 @@ export function makeSpreadTombstones(client: KafkaClient, target: WriteTarget): 
   let sent = 0
   let hasOtherKeys = false
   return Effect.fnUntraced(function* <R extends Written>(records: ReadonlyArray<R>) {
-    if (target.partition !== undefined) return records
+    if (target.partition !== undefined) return [records]
     const before = sent
     sent += records.length
     hasOtherKeys ||= records.some(({ partition }) => partition !== undefined)
-    if (!records.some(isUnplacedTombstone)) return records
+    if (!records.some(isUnplacedTombstone)) return [records]
     const { partitions } = yield* client.placement(topic, true)
-    if (partitions.length === 1 || !(yield* mayCompact(target))) return records
+    if (partitions.length === 1 || !(yield* mayCompact(target))) return [records]
     if (!hasOtherKeys) {
       const ends = yield* everyBound(
         client,
@@ -54,11 +74,7 @@ export function makeSpreadTombstones(client: KafkaClient, target: WriteTarget): 
       )
       hasOtherKeys = ends.values().reduce((sum, { offset }) => sum + offset, 0) !== before
     }
-    if (!hasOtherKeys) return records
-    return records.flatMap((record) =>
-      isUnplacedTombstone(record)
-        ? inEveryPartition(record, partitionOfKey(record.key!, target.partitions), partitions.length)
-        : [record]
-    )
+    if (!hasOtherKeys) return [records]
+    return slicesOf(records, target.partitions, partitions.length)
   })
 }

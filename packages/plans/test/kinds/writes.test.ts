@@ -68,6 +68,13 @@ describe("a tombstone", () => {
     expect([first!.offset, others]).toEqual([1, [{ partition: first!.partition, offset: 2 }]])
   })
 
+  it("keeps its place among so many that they are written in slices", async () => {
+    const topic = await withKeyInEach(COMPACTED)
+    const many = Array.from({ length: 7_000 }, (_, index) => ({ key: `key-${index}`, value: null }))
+    const places = await admin.produce({ topic, records: [...many, { key: "key-0", value: "b" }] })
+    expect([places.length, places.at(-1)]).toEqual([7_001, { partition: places[0]!.partition, offset: 7_001 }])
+  })
+
   it("is not multiplied by a copy to an empty topic", async () => {
     const topic = await newTopic(COMPACTED)
     const large = "x".repeat(100_000)

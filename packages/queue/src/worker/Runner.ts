@@ -1,5 +1,6 @@
 /** The shell of the `Scheduler`. It runs the handler for each job that starts, and reports the job's outcome. */
 
+import { types } from "node:util"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import {
   type Content,
@@ -15,6 +16,7 @@ import type { Delivery, ShareConsumer } from "@chronik-effect/client/share/Share
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import type { InContext } from "../api/Contexts.ts"
 import { CONTROL, HOOK_MS_MAX, TIMED_OUT } from "../api/Control.ts"
@@ -76,6 +78,13 @@ function unpack(topic: string, delivery: Delivery): { content: Content; origin: 
   const { offset, timestamp } = record
   return { content, origin: { topic, partition, offset, timestamp, attempts, owner: due.owner } }
 }
+
+const UNSTARTED =
+  "The handler returned an Effect or a generator, which nothing has run. Use an async function, or the Effect API of the queue."
+
+/** Such a result only describes the work. */
+const isUnstarted = (result: unknown): boolean =>
+  (Effect.isEffect(result) && !Exit.isExit(result)) || types.isGeneratorObject(result)
 
 export class Runner<T> {
   readonly #handler: Handler<T>
@@ -329,6 +338,7 @@ export class Runner<T> {
       const result = await this.#handler.call(undefined, job as Job<T>)
       // A `return` in place of `throw` must not finish the job.
       if (isChoice(result)) throw result
+      if (isUnstarted(result)) throw new TypeError(UNSTARTED)
       return result === TIMED_OUT ? this.#timedOut(job) : undefined
     } catch (cause) {
       return cause instanceof RejectJob

@@ -54,3 +54,14 @@ it.each(Object.keys(STARTS))("a worker of the %s API does not start with Read al
   await t.work()
   await t.untilConfirmed("accept a#1")
 })
+
+it.for<[string, () => unknown]>([
+  ["an Effect", () => Effect.sync(() => {})],
+  ["a generator", async function* () {}]
+])("does not finish a job whose handler only returns %s", async ([_, handler]) => {
+  const t = await setUp(broker, { sasl })
+  await allow("all", "*")
+  await t.send("a")
+  await t.work(handler, { retry: { attempts: 1 } })
+  expect(await t.deadLetters(1)).toMatchObject([{ value: '"a"' }])
+})

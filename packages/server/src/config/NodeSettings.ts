@@ -126,6 +126,8 @@ export interface NodeSettings {
   readonly listeners?: ReadonlyArray<ListenerSetting> | undefined
   /** The listeners whose protocol the operator has written in `--listener`. */
   readonly statedProtocols?: ReadonlyArray<string> | undefined
+  /** The broker configs whose plain number may be meant in another unit. */
+  readonly doubtfulConfigs?: ReadonlyArray<string> | undefined
   /** The private key file for `ssl.keystore.location`. By default, the key is read from that same file. */
   readonly tlsKeyFile?: string | undefined
   /**

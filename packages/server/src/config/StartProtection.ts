@@ -21,7 +21,7 @@ function openingOf(listener: ListenerSetting, config: NodeConfigShape): StartLis
   const address = `${host.includes(":") ? `[${host}]` : host}:${port}`
   const setting = isEmbedded
     ? `the config listeners=PLAINTEXT://${address}`
-    : flagText({ "--listener": `${name}=${address},protocol=PLAINTEXT` })
+    : `${flagText({ "--listener": `${name}=${address},protocol=PLAINTEXT` })} in place of its present address`
   return { setting, isStated: statedProtocols.includes(name) }
 }
 
@@ -33,6 +33,7 @@ function archiveOf({ archive, isArchiveOff, broker, durability }: NodeConfigShap
 /** `dynamic` supplies the cluster's dynamic configs. Its static ones have the addresses that the node has bound. */
 export const startOf = (config: NodeConfigShape, dynamic: BrokerConfig = config.broker): Start => ({
   broker: config.broker.withDynamic(dynamic.dynamicDefault, dynamic.dynamicOwn),
+  doubtful: config.doubtfulConfigs ?? [],
   listeners: config.listeners.map((listener) => ({ name: listener.name, open: openingOf(listener, config) })),
   archive: archiveOf(config)
 })

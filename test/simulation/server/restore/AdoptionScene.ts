@@ -59,7 +59,7 @@ export class AdoptionScene {
 
   restart({ restore, configs, tuning, ...settings }: Start = {}): void {
     const { cluster, kernel } = this.#scene
-    const own = Object.entries({ "archive.lag.max.ms": "400", ...configs })
+    const own = Object.entries({ "archive.lag.max.ms": "400", "archive.read.only": "false", ...configs })
     const broker = new Map([...brokerOf(kernel.options, cluster.nodes.length), ...own])
     const { location } = this.store
     for (const node of cluster.nodes) {

@@ -275,7 +275,7 @@ export async function produce(parsed: Parsed): Promise<number> {
           progress.inFlight = records.length
           if (partition !== undefined && records.some((one) => (one.partition ?? partition) !== partition))
             warnOnce('--partition has no effect on the records that have a "partition" field.')
-          if (sender !== undefined) yield* sendRecords(sender, yield* spread(records))
+          if (sender !== undefined) for (const slice of yield* spread(records)) yield* sendRecords(sender, slice)
           warnAboutFindings(findings)
           Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0, attempts: 0 })
         })

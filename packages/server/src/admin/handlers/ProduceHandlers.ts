@@ -72,9 +72,10 @@ interface Place {
 }
 
 /** A write goes to one partition after the other, so it can fail halfway. */
-function withProgress(error: ClientError, order: ReadonlyArray<number>, failed: number): ClientError {
+function withProgress(error: ClientError, order: ReadonlyArray<number>, failed: number, first: number): ClientError {
   const at = order.indexOf(failed)
   const sentences = [
+    first > 0 && `The first ${first} records were written. Send the others again.`,
     at > 0 && `The records for these partitions were written: ${order.slice(0, at).join(", ")}.`,
     error.retriable && `The records for partition ${failed} may have been written.`,
     at < order.length - 1 && `The records for these partitions were not sent: ${order.slice(at + 1).join(", ")}.`
@@ -103,7 +104,7 @@ const send = Effect.fnUntraced(function* (
         ({ code }) => code === ErrorCode.MESSAGE_TOO_LARGE && inputs.some(({ compress }) => compress),
         () => producer.send(topic, partition, inputs, Codec.GZIP)
       ),
-      Effect.mapError((error) => withProgress(error, [...byPartition.keys()], partition))
+      Effect.mapError((error) => withProgress(error, [...byPartition.keys()], partition, records[0]!.at))
     )
     for (const [i, record] of part.entries()) places.set(record, { partition, offset: baseOffset + i })
   }
@@ -158,9 +159,11 @@ const write = Effect.fnUntraced(function* (
   const numbered = records.map((record, at): Numbered => ({ ...record, at }))
   const spread =
     tombstone && (yield* mayCompact(target))
-      ? numbered.flatMap((record) => inEveryPartition(record, record.partition!, partitions))
+      ? numbered.map((record) => inEveryPartition(record, record.partition!, partitions))
       : yield* kafka((client) => makeSpreadTombstones(client, target)(numbered))
-  const written = yield* kafka((client) => send(client, target, spread, stampMs()))
+  const timestamp = stampMs()
+  let written: ReadonlyArray<Place> = []
+  for (const slice of spread) written = written.concat(yield* kafka((client) => send(client, target, slice, timestamp)))
   if (kafka.isUser) yield* kafka((client) => awaitThrottle(client, topic, written))
   return withFindings(written, findings)
 })

@@ -52,6 +52,8 @@ export const makeDirectoryFormat = Effect.fnUntraced(function* (
       if (format > supported) return yield* new FormatUnsupported({ format, supported })
       yield* Effect.provideService(markFormat(directory, format), Disk, disk)
       current = format
+      // A new directory has never had another release.
+      if (file.incarnation === 1) return
       yield* Effect.logInfo(
         `The data directory now has format ${format}, so only releases with that format can open it.`
       )
