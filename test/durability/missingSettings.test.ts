@@ -3,7 +3,7 @@ import { rmSync } from "node:fs"
 import { join } from "node:path"
 import { VARIABLES } from "@chronik-effect/core/metadata/Variables.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { Context } from "effect"
+import { Clock, Context, Duration, Effect, Layer } from "effect"
 import { describe, expect, it } from "vitest"
 import { commandLine } from "../support/CommandLine.ts"
 import { freePort } from "../support/Ports.ts"
@@ -34,6 +34,39 @@ async function runOnce(site: Site, options: NodeOptions): Promise<void> {
 
 const valuesIn = (site: Site) => Array.fromAsync(site.node().admin.records({ topic: "orders" }), ({ value }) => value)
 
+/** Holds the node's registration, which precedes its check, until the cleaner has found nothing more to do. */
+function withCleanerAhead(): NodeOptions {
+  const backoffMs = 13
+  const real = Effect.runSync(Clock.clockWith(Effect.succeed))
+  let hasCleaner = false
+  let release: (() => void) | undefined
+  const sleep = (duration: Duration.Duration): Effect.Effect<void> => {
+    if (Duration.toMillis(duration) === backoffMs) {
+      hasCleaner = true
+      release?.()
+    }
+    return real.sleep(duration)
+  }
+  const hold = (sync: () => void): void => {
+    if (!hasCleaner || release !== undefined) return sync()
+    const { promise, resolve } = Promise.withResolvers<void>()
+    release = resolve
+    void promise.then(sync)
+  }
+  return {
+    config: { "log.cleaner.backoff.ms": backoffMs },
+    around: Layer.provide(Layer.succeed(Clock.Clock, Object.create(real, { sleep: { value: sleep } }))),
+    disk: (disk) => ({
+      ...disk,
+      open: (path, mode) => {
+        const file = disk.open(path, mode)
+        const datasync = file.datasync.bind(file)
+        return Object.assign(file, { datasync: (done: Parameters<typeof datasync>[0]) => hold(() => datasync(done)) })
+      }
+    })
+  }
+}
+
 describe("a start", () => {
   it("stops without the retention, as often as it is tried, and needs the lower value only once", async () => {
     await using site = new Site()
@@ -43,6 +76,20 @@ describe("a start", () => {
     await site.start({ config: { "log.retention.ms": 604_800_000 } })
     await site.restart()
     expect(await valuesIn(site)).toEqual(["book"])
+  })
+
+  it("compacts nothing before it stops without log.cleaner.enable=false", async () => {
+    await using site = new Site()
+    const uncleaned = { config: { "log.cleaner.enable": false } }
+    const { admin } = await site.start(uncleaned)
+    const configs = { "cleanup.policy": "compact", "segment.bytes": "1048576", "min.cleanable.dirty.ratio": "0" }
+    await admin.createTopic({ topic: "orders", partitions: 1, configs })
+    for (const value of "abcd")
+      await admin.produce({ topic: "orders", records: [{ key: "book", value: value.padEnd(600_000) }] })
+    await site.stop()
+    await expect(site.start(withCleanerAhead())).rejects.toThrow("log.cleaner.enable=false")
+    await site.start(uncleaned)
+    expect((await valuesIn(site)).length).toBe(4)
   })
 
   it("accepts a retention that has moved to the cluster's dynamic configs", async () => {

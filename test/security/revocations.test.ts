@@ -129,6 +129,7 @@ it("rejects a revocation while a node with a startup file is down", async () => 
   await site.shutDown(3)
   writeFileSync(path, "topics: { orders: {} }")
   await expect(admin.deleteAcls({ acls })).rejects.toThrow("Node 3 is down or runs an older release")
+  await expect(admin.deleteUser({ user: "vendor" })).rejects.toThrow("Node 3 is down or runs an older release")
   await startWith(site, path, { nodeId: 3, config: OPEN })
   await vi.waitFor(async () => expect(await admin.deleteAcls({ acls })).toHaveLength(1), 60_000)
 })

@@ -1,5 +1,7 @@
 import { describe, expect, it } from "vitest"
-import { type DesiredRole, nextVoterChange } from "../../src/node/VoterPlan.ts"
+import { emptyImage, MetadataImage } from "../../src/metadata/MetadataImage.ts"
+import { VARIABLES } from "../../src/metadata/Variables.ts"
+import { type DesiredRole, nextVoterChange, roleUntilChecked } from "../../src/node/VoterPlan.ts"
 import type { Configuration, Member } from "../../src/raft/Entry.ts"
 
 const member = (node: number, directoryId = `d${node}`): Member => ({ node, directoryId })
@@ -76,4 +78,10 @@ describe("the plan for voters", () => {
       "TransferLeadership 3/d3"
     ])
   })
+})
+
+it("a learner gets no vote while it may still reject its settings", () => {
+  const image = new MetadataImage({ ...emptyImage("c").fields, format: VARIABLES.protection.firstFormat })
+  const roles = [1, 2].map((node) => roleUntilChecked(image, { voters: [ONE], learners: [TWO] }, node, true))
+  expect(roles).toEqual(["votes", "listens"])
 })

@@ -352,7 +352,7 @@ describe("backup and restore", () => {
 })
 
 describe("backup", () => {
-  it.each(["plain", "committed"])(
+  it.each(["plain", "committed", "surrounded"])(
     "fails, and is no backup, if a %s record is behind an open transaction",
     async (kind) => {
       const topic = `behind-${kind}`
@@ -368,6 +368,7 @@ describe("backup", () => {
           Effect.andThen(other.send(client, topic, record("a")), () => other.end(client, true))
         )
       }
+      if (kind === "surrounded") await on(source, (client) => open.send(client, topic, record("open too")))
       const stderr = expect.stringContaining(`behind an open transaction in ${topic}-0, at offset 0`)
       expect(await backup(topic, "--timeout", "2s")).toMatchObject({ code: 1, stderr })
       expect((await restore(topic, "--verify-only")).stderr).toContain("contains no backup")

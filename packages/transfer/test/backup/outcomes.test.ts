@@ -38,6 +38,7 @@ it.each(["backup", "archive"])("exits with 3 if it leaves a queue's waiting jobs
   expect(await restore("jobs", "--dry-run")).toMatchObject({ code: 0 })
   await run("topic", "delete", WAITING, "--yes")
   expect(await restore("jobs=copy")).toMatchObject({ code: 0 })
+  expect(await restore("jobs", "--dry-run")).toMatchObject({ code: 3 })
   expect(await restore("jobs")).toMatchObject({ code: 3, stderr: has(`--topic ${WAITING}`) })
   expect(await restore(WAITING)).toMatchObject({ code: 0 })
 })
@@ -74,6 +75,10 @@ it("opens no topic that the archive's ACLs protect, unless it is told to", async
   await using closed = await startBroker({ config: CLOSED })
   const words = ["restore", location, "--topic", "salaries"]
   expect(await at(open)(...words)).toMatchObject({ code: 1, stderr: has("It has no authorizer") })
+  expect(await at(open)("restore", location, "--topic", "news")).toMatchObject({
+    code: 1,
+    stderr: has("no authorizer")
+  })
   expect(await at(open)(...words, "--allow-unprotected")).toMatchObject({ code: 0 })
   expect(await at(closed)(...words)).toMatchObject({ code: 0 })
 })

@@ -32,6 +32,12 @@ it.for([
   expect(await problems("--skip", "acls")).toEqual([])
 })
 
+it("takes every topic for protected if the source does not show its ACLs", async () => {
+  const { pair, problems } = await start({ config: CLOSED }, {})
+  pair.source.faults.on("DescribeAcls").error("CLUSTER_AUTHORIZATION_FAILED")
+  expect(await problems()).toContainEqual({ _tag: "topics-exposed", hasAuthorizer: false, names: ["news", "salaries"] })
+})
+
 it("copies no record of an exposed topic, and cuts it over only with --skip acls", async () => {
   const { pair, atSource, mirror, cutover } = await start({ config: OPENED }, {})
   await mirror()
