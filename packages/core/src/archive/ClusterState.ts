@@ -67,7 +67,7 @@ const Quota = Struct({
   values: Schema.Record(Text, Finite)
 })
 
-const Protection = Struct({ configs: Configs, hasLogins: Flag, openListeners: List(Text), hasArchive: Flag })
+const Protection = Struct({ configs: Configs, logins: Configs, openListeners: List(Text), hasArchive: Flag })
 
 export const ClusterState = Struct({
   /** The size of the cluster, which limited the replication factors. */

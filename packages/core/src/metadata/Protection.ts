@@ -18,8 +18,18 @@ export const AUTHORIZER = "authorizer.class.name"
 
 export interface StartListener {
   readonly name: string
-  /** Undefined if it asks for a login. Otherwise the setting that says that it does not, and whether the node has it. */
-  readonly open: { readonly setting: string; readonly isStated: boolean } | undefined
+  readonly protocol: string
+  /** Undefined if it asks for a login. */
+  readonly open:
+    | {
+        /** What confirms that it asks for none. */
+        readonly setting: string
+        /** Whether the operator has written its protocol. */
+        readonly hasProtocol: boolean
+        /** Whether the operator has written that it needs no client certificate. */
+        readonly isWaived: boolean
+      }
+    | undefined
 }
 
 /** A node's settings at its start. */
@@ -50,7 +60,7 @@ const RECORDED: ReadonlySet<string> = new Set([
 
 export const protectionOf = ({ broker, listeners, archive }: Start): Protection => ({
   configs: Object.fromEntries([...RECORDED].flatMap((name) => staticEntry(broker, name))),
-  hasLogins: listeners.some(({ open }) => open === undefined),
+  logins: Object.fromEntries(listeners.flatMap(({ name, protocol, open }) => (open ? [] : [[name, protocol]]))),
   openListeners: listeners.flatMap(({ name, open }) => (open === undefined ? [] : name)).sort(),
   hasArchive: archive === "on"
 })
@@ -126,13 +136,17 @@ function missingConfigs(record: Protection, { broker, doubtful, archive }: Start
 }
 
 function missingLogins(record: Protection, { broker, listeners }: Start): ReadonlyArray<string> {
-  if (!record.hasLogins || hasNewValue(record, broker, LISTENER_CONFIGS)) return []
-  return listeners.flatMap(({ name, open }) =>
-    open === undefined || open.isStated || record.openListeners.includes(name)
-      ? []
-      : `The data was protected by logins, but the listener ${name} would ask for none. Set the listeners and their ` +
-        `logins again, or confirm the change with ${open.setting}.`
-  )
+  if (Object.keys(record.logins).length === 0 || hasNewValue(record, broker, LISTENER_CONFIGS)) return []
+  const isStated = ({ name, protocol, open }: StartListener): boolean =>
+    open !== undefined && (open.isWaived || (open.hasProtocol && protocol !== record.logins[name]))
+  return listeners
+    .filter((one) => !isStated(one))
+    .flatMap(({ name, open }) =>
+      open === undefined || record.openListeners.includes(name)
+        ? []
+        : `The data was protected by logins, but the listener ${name} would ask for none. Set the listeners and their ` +
+          `logins again, or confirm the change with ${open.setting}.`
+    )
 }
 
 const NO_AUTHORIZER =

@@ -131,8 +131,8 @@ const SCRUB_PASS: Codec<ScrubPass> = {
 export interface Protection {
   /** Its static values of the configs that `Protection.ts` compares. */
   readonly configs: Readonly<Record<string, string>>
-  /** Whether any listener asks for a login. */
-  readonly hasLogins: boolean
+  /** By name, the protocols of the listeners that ask for a login. */
+  readonly logins: Readonly<Record<string, string>>
   readonly openListeners: ReadonlyArray<string>
   readonly hasArchive: boolean
 }
@@ -146,7 +146,7 @@ const isProtectionRecord = structOf<ProtectionRecord>({
   directoryId: isText,
   settings: structOf<Protection>({
     configs: recordOf(isText),
-    hasLogins: oneOf(true, false),
+    logins: recordOf(isText),
     openListeners: listOf(isText),
     hasArchive: oneOf(true, false)
   })

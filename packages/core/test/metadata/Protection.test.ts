@@ -67,14 +67,23 @@ describe("a missing config", () => {
 })
 
 describe("a listener without a login", () => {
-  const closed = (name: string): StartListener => ({ name, open: undefined })
-  const open = (name: string, isStated = false): StartListener => ({ name, open: { setting: "S", isStated } })
+  const closed = (name: string, protocol = "SASL_SSL"): StartListener => ({ name, protocol, open: undefined })
+  const open = (name: string, hasProtocol = false, isWaived = false): StartListener => ({
+    name,
+    protocol: "SSL",
+    open: { setting: "S", hasProtocol, isWaived }
+  })
   const count = (before: ReadonlyArray<StartListener>, after: ReadonlyArray<StartListener>) =>
     problems(startWith({}, { listeners: before }), startWith({}, { listeners: after })).length
 
   it("stops the start if it had one, or is new beside logins", () => {
     expect(count([closed("A"), closed("B")], [closed("A"), open("B")])).toBe(1)
     expect(count([closed("A"), open("B")], [open("C")])).toBe(1)
+  })
+
+  it("stops the start if only its client certificates are missing, until they are waived", () => {
+    const counts = [false, true].map((isWaived) => count([closed("A", "SSL")], [open("A", true, isWaived)]))
+    expect(counts).toEqual([1, 0])
   })
 
   it("is stated by a new value of Kafka's listener configs, but not by one that is left", () => {

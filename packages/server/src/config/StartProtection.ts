@@ -12,17 +12,17 @@ function openingOf(listener: ListenerSetting, config: NodeConfigShape): StartLis
   const { name, host, port, protocol } = listener
   const { broker, isEmbedded, statedProtocols = [] } = config
   if (usesSasl(protocol) || clientAuthOf(broker, listener) === "required") return undefined
-  const authKey = listenerKey(name, CLIENT_AUTH)
-  if (protocol === "SSL")
-    return {
-      setting: `${authKey}=none`,
-      isStated: [authKey, CLIENT_AUTH].some((key) => broker.text(key) && broker.isSet(key))
-    }
+  const hasProtocol = statedProtocols.includes(name)
+  if (protocol === "SSL") {
+    const key = listenerKey(name, CLIENT_AUTH)
+    const isWaived = [key, CLIENT_AUTH].some((one) => broker.text(one) && broker.isSet(one))
+    return { setting: `${key}=none`, hasProtocol, isWaived }
+  }
   const address = `${host.includes(":") ? `[${host}]` : host}:${port}`
   const setting = isEmbedded
     ? `the config listeners=PLAINTEXT://${address}`
     : `${flagText({ "--listener": `${name}=${address},protocol=PLAINTEXT` })} in place of its present address`
-  return { setting, isStated: statedProtocols.includes(name) }
+  return { setting, hasProtocol, isWaived: false }
 }
 
 function archiveOf({ archive, isArchiveOff, broker, durability }: NodeConfigShape): Start["archive"] {
@@ -34,6 +34,10 @@ function archiveOf({ archive, isArchiveOff, broker, durability }: NodeConfigShap
 export const startOf = (config: NodeConfigShape, dynamic: BrokerConfig = config.broker): Start => ({
   broker: config.broker.withDynamic(dynamic.dynamicDefault, dynamic.dynamicOwn),
   doubtful: config.doubtfulConfigs ?? [],
-  listeners: config.listeners.map((listener) => ({ name: listener.name, open: openingOf(listener, config) })),
+  listeners: config.listeners.map((listener) => ({
+    name: listener.name,
+    protocol: listener.protocol,
+    open: openingOf(listener, config)
+  })),
   archive: archiveOf(config)
 })
