@@ -1,6 +1,5 @@
 /** The shell of the `Scheduler`. It runs the handler for each job that starts, and reports the job's outcome. */
 
-import { types } from "node:util"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import {
   type Content,
@@ -82,9 +81,11 @@ function unpack(topic: string, delivery: Delivery): { content: Content; origin: 
 const UNSTARTED =
   "The handler returned an Effect or a generator, which nothing has run. Use an async function, or the Effect API of the queue."
 
+const GENERATORS = ["Generator", "AsyncGenerator"]
+
 /** Such a result only describes the work. */
 const isUnstarted = (result: unknown): boolean =>
-  (Effect.isEffect(result) && !Exit.isExit(result)) || types.isGeneratorObject(result)
+  (Effect.isEffect(result) && !Exit.isExit(result)) || GENERATORS.includes(Object(result)[Symbol.toStringTag])
 
 export class Runner<T> {
   readonly #handler: Handler<T>

@@ -94,7 +94,8 @@ export const checkImport = Effect.fnUntraced(function* (from: Call, to: Call) {
   const target = yield* readInventory(to, source.settings.keys(), false)
   const { steps, conflicts, omissions, kept } = planImport(source, target)
   const warnings = [...omissions, ...warningsOf(source, target, kept)]
-  return { steps, conflicts: conflicts.map(importText), warnings: warnings.map(importText) }
+  const isEmpty = source.versions.length === 0
+  return { steps, isEmpty, conflicts: conflicts.map(importText), warnings: warnings.map(importText) }
 })
 
 /** With `only`, it may skip other subjects, but still finds their conflicts. */

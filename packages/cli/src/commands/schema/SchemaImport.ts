@@ -47,7 +47,7 @@ const shortened = (lines: ReadonlyArray<string>): ReadonlyArray<string> =>
 
 function showImport(
   parsed: Parsed,
-  { steps, conflicts, warnings }: Effect.Success<ReturnType<typeof checkImport>>
+  { steps, isEmpty, conflicts, warnings }: Effect.Success<ReturnType<typeof checkImport>>
 ): number {
   if (conflicts.length > 0)
     throw new CliFailure([
@@ -55,7 +55,7 @@ function showImport(
       ...conflicts.map((one) => `  - ${one}`),
       FREEING
     ])
-  if (warnings.includes(importText(SOURCE_EMPTY))) throw nothingToCopy()
+  if (isEmpty) throw nothingToCopy()
   const effects = steps.map(({ scope, versions }) =>
     versions.length > 0
       ? `${plural(versions.length, "version")} of ${scope} will be copied.`
