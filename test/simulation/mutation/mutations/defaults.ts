@@ -57,14 +57,14 @@ export const DEFAULT_MUTATIONS: ReadonlyArray<Mutation> = [
   ofDefaults(
     "the default ignores the nodes that have joined",
     "core/src/metadata/WantedReplicas.ts",
-    "Math.min(brokers.size, SAFE_REPLICAS)",
+    "Math.min(nodes.length, SAFE_REPLICAS)",
     "1",
     GROWN
   ),
   ofDefaults(
     "every registration records the default",
     "core/src/metadata/WantedReplicas.ts",
-    "image.brokers.size === 0 && ",
+    "image.nodes.length === 0 && ",
     "",
     GROWN
   ),
