@@ -124,7 +124,7 @@ test("a transaction that a repair has lost does not become part of the producer'
   const producer = new TransactionClient(peer, "teller", 1)
   expect([await producer.initialize(), await producer.add(ledger)]).toEqual([ErrorCode.NONE, ErrorCode.NONE])
   expect(await producer.send(ledger, "new")).toBe(ErrorCode.INVALID_TXN_STATE)
-  expect((await cli("transaction", "abort", "ledger", "0", "0")).code).toBe(0)
+  expect((await cli("transaction", "abort", "ledger", "0", "0", "--yes")).code).toBe(0)
   expect([await producer.send(ledger, "new"), await producer.end(true)]).toEqual([ErrorCode.NONE, ErrorCode.NONE])
   const fetchCommitted = () => fetchOne(peer, ledger, { isolationLevel: 1 })
   await expect.poll(fetchCommitted).toMatchObject({ lastStableOffset: 4, abortedTransactions: [{ firstOffset: 0 }] })

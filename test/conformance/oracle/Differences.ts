@@ -253,8 +253,9 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       "end of an old epoch."
   },
   {
-    what: "AlterConfigs omits the retention of a tiered topic, and the default is shorter.",
-    reason: "Kafka resets it. chronik-effect rejects the request, because it would delete the old records."
+    what: "AlterConfigs omits a topic or broker config whose default keeps less, such as `retention.ms` or `cleanup.policy=compact`.",
+    reason:
+      "Kafka resets it. chronik-effect returns `INVALID_CONFIG`, and names the config, because the reset would delete records."
   },
   {
     what: "AlterConfigs omits a topic's `retention.unfinished=keep`.",

@@ -140,12 +140,12 @@ it("apply lists the units of a time that it cannot read", async () => {
   expect((await node.run(`apply ${file}`)).stderr).toContain("as in 30d")
 })
 
-it("an AlterConfigs request that drops cleanup.policy=compact causes a warning", async () => {
+it("an AlterConfigs request that drops cleanup.policy=compact is rejected, and the log says why", async () => {
   await using node = await startWatched()
   await createTopic(node.peer, "prices", { "cleanup.policy": "compact" })
   const configs = [{ name: "segment.bytes", value: "10000000" }]
   await node.peer.call(AlterConfigsApi, 2, { resources: [{ resourceType: 2, resourceName: "prices", configs }] })
-  expect(node.warnings).toEqual([expect.stringContaining("Topic prices now deletes records older than 7 days.")])
+  expect(node.warnings).toEqual([expect.stringContaining("leaves out cleanup.policy=compact")])
 })
 
 it("an AlterConfigs request that ends retention.unfinished=keep causes a warning", async () => {

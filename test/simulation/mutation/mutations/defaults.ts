@@ -64,7 +64,7 @@ export const DEFAULT_MUTATIONS: ReadonlyArray<Mutation> = [
   ofDefaults(
     "every registration records the default",
     "core/src/metadata/WantedReplicas.ts",
-    "image.nodes.length === 0 && ",
+    "image.brokers.size === 0 && ",
     "",
     GROWN
   ),

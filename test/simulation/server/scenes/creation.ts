@@ -72,9 +72,12 @@ const behind = (scene: Scene): void => {
 const forwardedTwice = (scene: Scene): void => {
   const { creator } = begun(scene)
   const outcome = (name: string, meanwhile?: typeof remove) => {
+    // A node that is behind forwards nothing.
+    scene.pass(AMPLE_MS)
     scene.cluster.disk(creator).slowDown(STUCK)
     const asked = scene.start(create(scene, creator, name))
     scene.pass(RESEND_MS)
+    scene.must("the first copy has created the topic", scene.partition(scene.controller, name) !== undefined)
     meanwhile?.(scene, name)
     scene.cluster.disk(creator).slowDown(1)
     return scene.ended("the creation", asked)

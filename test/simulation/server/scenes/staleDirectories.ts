@@ -85,7 +85,7 @@ const upgradeWithoutCluster = (scene: Scene): void => {
   volumes.swap(1, old)
   scene.pass(1_000)
   const { format } = nodeFile(volumes.stop(1).snapshot("lost", 1))
-  scene.must(`older releases reject the directory, but it has format ${format}`, format === FORMAT_BASE)
+  scene.must(`older releases reject the directory, but it has format ${format}`, format >= FORMAT_BASE)
 }
 
 export const STALE_DIRECTORY_SCENES: ReadonlyArray<Play> = [

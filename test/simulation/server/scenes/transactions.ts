@@ -223,7 +223,8 @@ const reusedSequence = (scene: Scene): void => {
   const writer = new Writer("a", 1)
   scene.ask("an aborted transaction", (kafka) =>
     Effect.gen(function* () {
-      yield* writer.initialize(kafka, 60_000)
+      // The next coordinator's clock may be minutes ahead.
+      yield* writer.initialize(kafka, 900_000)
       yield* writer.send(kafka, TOPIC, record("aborted"))
       yield* writer.end(kafka, false)
     })

@@ -1,7 +1,7 @@
 /** Scenarios in which nodes move between two releases with different formats. */
 
 import { mayRegister, raisedFormat } from "@chronik-effect/core/metadata/CommandCodec.ts"
-import { FORMAT_UNRAISED } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { FORMAT_BASE, FORMAT_UNRAISED } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { writeWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
@@ -279,8 +279,8 @@ const newCluster = (scene: Scene): void => {
   for (const node of scene.cluster.nodes) node.settings = { holdsUpgrade: true }
   scene.begin()
   for (const node of nodes) {
-    scene.must(`node ${node.node} serves with format ${OLD}`, imageAt(node)?.format === OLD)
-    scene.must(`node ${node.node} has it in its directory`, identityOn(node.disk)?.format === OLD)
+    scene.must(`node ${node.node} serves with format ${FORMAT_BASE}`, imageAt(node)?.format === FORMAT_BASE)
+    scene.must(`node ${node.node} has it in its directory`, identityOn(node.disk)?.format === FORMAT_BASE)
   }
 }
 

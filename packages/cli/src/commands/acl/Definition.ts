@@ -118,7 +118,7 @@ export const acl: Command = {
         YES,
         ...COMMON
       ],
-      flagGroups: FLAG_GROUPS,
+      flagGroups: { ...FLAG_GROUPS, Flags: "host deny if-exists yes dry-run json" },
       examples: [
         ["Remove one ACL", "chronik-effect acl remove alice write --topic orders"],
         ["Remove all of bob's ACLs", "chronik-effect acl remove bob"]
