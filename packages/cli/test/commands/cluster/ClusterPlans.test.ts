@@ -5,7 +5,7 @@ import { openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { commandLine } from "../../../../../test/support/CommandLine.ts"
-import { HELD_UPGRADE } from "../../../../../test/support/NextRelease.ts"
+import { HELD_UPGRADE, NEXT_FORMAT } from "../../../../../test/support/NextRelease.ts"
 import { Site } from "../../../../../test/support/Site.ts"
 
 const site = new Site()
@@ -59,7 +59,7 @@ it("a new replication factor makes the moves that its plan shows, and an older p
 
 it("the end of an upgrade, a feature flag and a forgotten node have plans", async () => {
   const { stdout } = await commandLine("cluster", "finish-upgrade", "--dry-run", "--admin", adminAddress())
-  expect(stdout).toContain("The data format will rise from 20 to 21")
+  expect(stdout).toContain(`The data format will rise from 20 to ${NEXT_FORMAT}`)
   expect((await admin.plan({ call: "finishUpgrade" })).effects).toMatchObject([{ from: 20 }])
   const lower = await admin.plan({ call: "updateFeature", feature: "group.version", level: 0, downgrade: true })
   expect(lower).toMatchObject({
