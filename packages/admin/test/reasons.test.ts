@@ -94,7 +94,8 @@ it("sends errors that a client without reasons decodes", async () => {
     message: Schema.String,
     code: Schema.optionalKey(Schema.String)
   }) {}
-  const body: unknown = await (await fetch(`http://${broker.admin}/api/Records?topic=missing`)).json()
+  await using open = await startEmbedded({ adminPort: 0 })
+  const body: unknown = await (await fetch(`http://${open.admin}/api/Records?topic=missing`)).json()
   expect(body).toMatchObject({ reason: { _tag: "broker-error" } })
   expect(Schema.decodeUnknownSync(Released)(body).code).toBe("UNKNOWN_TOPIC_OR_PARTITION")
 })
