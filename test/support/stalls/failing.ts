@@ -5,7 +5,7 @@ import { startCluster } from "@chronik-effect/testkit/index.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../BrokerProcess.ts"
 import { DevCluster } from "../cluster/DevCluster.ts"
-import { withinMs } from "../Until.ts"
+import { eventually, withinMs } from "../Until.ts"
 
 const never = (): Promise<never> => new Promise(() => {})
 
@@ -20,6 +20,8 @@ describe("secured processes", () => {
     nodes.push(await BrokerProcess.make({ args: generatesKey }))
     nodes.push(await BrokerProcess.make({ args: hasKey }))
     await Promise.all(nodes.map((node) => node.start()))
+    // A node responds before it prints its banner.
+    await eventually("the admin address", () => typeof nodes[0]!.locate() !== "string")
   })
   afterEach(() => Promise.all(nodes.map((node) => node.end())))
   afterAll(async () => {
