@@ -68,7 +68,7 @@ const ERRORS: { readonly [State in StateName]?: { readonly [Name in ProcedureNam
   "a transaction is open": {
     // The command exits with 0, but warns.
     "back up and restore": "open transaction",
-    "back up a job queue": "would lack jobs that are behind an open transaction"
+    "back up a job queue": "would lack the records behind an open transaction"
   }
 }
 
