@@ -112,3 +112,24 @@ it("serves only HTTPS on a TLS listener, and takes the principal from a client c
   const plain = await restAt(url.replace("https", "http")).send("GET /subjects")
   expect(plain).toEqual({ status: 400, body: expect.stringContaining("requires TLS") })
 })
+
+it("asks for a client certificate if a listener requires one, although the first listener is open", async () => {
+  const wanted = [
+    { file: "broker.pem", subject: "CN=localhost", names: ["127.0.0.1"] },
+    { file: "alice.pem", subject: "CN=alice", names: [] }
+  ]
+  const pem = await signedCertificates(wanted, 1)
+  await using broker = await startEmbedded({
+    schemaRegistry: true,
+    config: {
+      listeners: "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
+      "ssl.keystore.location": saved("broker.pem", pem.get("broker.pem")!),
+      "ssl.truststore.location": saved("ca.pem", pem.get("ca.pem")!),
+      "ssl.client.auth": "required"
+    }
+  })
+  const subjects = (cert?: string) =>
+    restAt(broker.schemaRegistryUrl, { ca: pem.get("ca.pem"), cert, key: cert }).call("GET /subjects")
+  expect(await subjects(pem.get("alice.pem"))).toEqual([])
+  expect(await rejectionOf(subjects())).toMatch(/certificate required|ECONNRESET|EPIPE/)
+})

@@ -32,6 +32,22 @@ it.for([
   expect(await problems("--skip", "acls")).toEqual([])
 })
 
+it("takes a topic for exposed if only an ACL that is not copied protects it", async () => {
+  const { pair, problems } = await start({ config: OPENED }, { config: OPENED })
+  await pair.source.adminClient.createAcls({
+    acls: [{ principal: "Group:hr", operation: "read", resourceType: "topic", resourceName: "salaries" }]
+  })
+  expect(await problems()).toMatchObject([{ _tag: "topics-exposed", names: ["salaries"] }])
+})
+
+it("takes an ACL in the target for the protection of its own topic only", async () => {
+  const { pair, problems } = await start({ config: CLOSED }, { config: OPENED })
+  await pair.target.adminClient.createAcls({
+    acls: [{ principal: "User:hr", operation: "read", resourceType: "topic", resourceName: "salaries" }]
+  })
+  expect(await problems()).toMatchObject([{ _tag: "topics-exposed", names: ["news"] }])
+})
+
 it("takes every topic for protected if the source does not show its ACLs", async () => {
   const { pair, problems } = await start({ config: CLOSED }, {})
   pair.source.faults.on("DescribeAcls").error("CLUSTER_AUTHORIZATION_FAILED")
