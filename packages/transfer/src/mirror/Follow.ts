@@ -51,8 +51,8 @@ class Following {
   active: ReadonlyArray<MirroredTopic> = []
   /** When the last round of the groups began, if it has reached them all. */
   #groupsCopiedAt = Number.NEGATIVE_INFINITY
-  /** The topics that get no records, because the target would expose them. */
-  readonly #exposed = new Map<Follower, ReadonlyArray<string>>()
+  /** For each follower that protects records, the topics that its last finished round has found safe. Only those get records. */
+  readonly #safe: Map<Follower, ReadonlySet<string>>
   readonly #syncGroups: ReturnType<typeof makeGroupSync>
   readonly #mirror: Mirror
   readonly #syncTopics: Effect.Effect<Topics, ClientError>
@@ -60,11 +60,12 @@ class Following {
 
   constructor(
     mirror: Mirror,
-    bytesPerSecond: number | undefined,
+    { followers, bytesPerSecond }: FollowOptions,
     timing: Timing,
     fibers: FiberMap.FiberMap<number, never, never>
   ) {
     this.#mirror = mirror
+    this.#safe = new Map(followers.filter(({ protectsRecords }) => protectsRecords).map((one) => [one, new Set()]))
     this.#syncTopics = makeTopicSync(mirror)
     this.#syncGroups = makeGroupSync(mirror)
     this.#ticks = timing.ticks
@@ -87,8 +88,7 @@ class Following {
     })
 
   #select(): void {
-    const exposed = new Set([...this.#exposed.values()].flat())
-    this.copies.select(this.active.filter(({ name }) => !exposed.has(name)))
+    this.copies.select(this.active.filter(({ name }) => this.#safe.values().every((safe) => safe.has(name))))
   }
 
   /** No broker fences the settings, so they must not follow a topic that was cut over since the topics' last round. */
@@ -101,9 +101,10 @@ class Following {
       const { mirrored, moved, problems } = this.topics
       const left = mirrored.filter((topic) => !isMoved(topic))
       const found = yield* follower.sync({ mirrored: left, moved: [...moved, ...mirrored.filter(isMoved)], problems })
-      const exposed = found.flatMap((one) => (one._tag === "topics-exposed" ? one.names : []))
-      this.#exposed.set(follower, exposed)
-      if (exposed.length > 0) this.#select()
+      if (!follower.protectsRecords) return found
+      const exposed = new Set(found.flatMap((one) => (one._tag === "topics-exposed" ? one.names : [])))
+      this.#safe.set(follower, new Set(left.map(({ name }) => name)).difference(exposed))
+      this.#select()
       return found
     })
 
@@ -180,13 +181,14 @@ class Following {
 
 export const follow = Effect.fnUntraced(function* (
   mirror: Mirror,
-  { followers, bytesPerSecond, report, tickMs = 1_000 }: FollowOptions
+  options: FollowOptions
 ): Effect.fn.Return<never, never, Scope.Scope> {
+  const { followers, report, tickMs = 1_000 } = options
   const clock = yield* Clock.Clock
   const now = (): number => Number(clock.monotonicTimeNanosUnsafe()) / 1e6 / tickMs
   const pause: Timing["pause"] = (ticks) => Effect.suspend(() => Effect.sleep(tickMs * ticks * following.slowdown))
   const fibers = yield* FiberMap.make<number, never, never>()
-  const following = new Following(mirror, bytesPerSecond, { ticks: now, pause }, fibers)
+  const following = new Following(mirror, options, { ticks: now, pause }, fibers)
   const { copies } = following
   const round = (step: (troubles: Troubles) => Step): Effect.Effect<void> => {
     const troubles = new Troubles(now)

@@ -69,6 +69,31 @@ it("copies no record of an exposed topic, and cuts it over only with --skip acls
   await expectSame(pair, "salaries")
 })
 
+it.for(["at the start", "later"])("copies no record of a topic that appears %s, until it is checked", async (when) => {
+  const { pair, atSource } = await start({ config: OPENED }, {})
+  await atSource("acl add hr read --topic secret --yes")
+  const addSecret = async () => {
+    await atSource("topic create secret")
+    await write(pair.source, "secret", "a")
+  }
+  const block = () => pair.target.faults.on("DescribeAcls").error("UNKNOWN_SERVER_ERROR")
+  const opened = await pair.open()
+  let fault = when === "later" ? undefined : block()
+  if (fault) await addSecret()
+  await using running = startMirror(opened, { followers: [exposureFollower(opened)] })
+  if (fault === undefined) {
+    await running.caughtUp()
+    fault = block()
+    await addSecret()
+  }
+  await running.until({ topics: 3 })
+  const { hits } = fault
+  await expect.poll(() => fault.hits).toBeGreaterThan(hits + 3)
+  fault.remove()
+  await running.reported(/every client read them: secret/)
+  expect((await contents(pair.target, "secret")).records).toEqual([])
+})
+
 it("does not start without the source's schemas, if the target has a registry of its own", async () => {
   const { pair, problems } = await start({}, { schemaRegistry: true })
   await operatorOf(pair).atSource("topic create _schemas --config cleanup.policy=compact")

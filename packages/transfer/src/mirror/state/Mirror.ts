@@ -71,7 +71,7 @@ export interface PlanPart {
 
 /** Something besides topics and groups that follows the source: ACLs, quotas or schemas. */
 export interface Follower {
-  /** Whether its first `sync` must come before the first records, and a cutover must repeat it at its end. */
+  /** Whether a `sync` with a topic must come before that topic's first records, and a cutover must repeat it at its end. */
   readonly protectsRecords?: boolean
   readonly plan: Effect.Effect<PlanPart, ClientError>
   /** What the last `sync` could not find out. */
