@@ -2,10 +2,11 @@ import { boundsAt, everyBound, requireEnds } from "@chronik-effect/client/admin/
 import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { TopicReader } from "@chronik-effect/client/consume/TopicReader.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { ATTRIBUTES_AT, updateCrc } from "@chronik-effect/core/record/RecordBatch.ts"
+import { ATTRIBUTES_AT, Codec, updateCrc } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { InternalClient } from "@chronik-effect/server/admin/caller/InternalClient.ts"
 import { scanHandlers } from "@chronik-effect/server/admin/handlers/ScanHandlers.ts"
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
@@ -136,6 +137,26 @@ it("fails if the log was truncated and has grown again", { timeout: 120_000 }, a
     new TopicReader(client, topic, new Map([[0, 0]]), { ends }).round([0])
   )
   await expect(read).rejects.toThrow("The log of regrown-0 was truncated")
+})
+
+it("decodes only a part of a fetch that is a thousand times its size, and skips no record", async () => {
+  const topic = "inflating"
+  await broker.adminClient.createTopic({ topic, partitions: 4 })
+  const rounds = await withClient(
+    broker.bootstrap,
+    Effect.fnUntraced(function* (client) {
+      const producer = yield* makeProducer(client, { codec: Codec.GZIP })
+      const records = [{ key: null, value: Buffer.alloc(900_000), timestamp: Date.now() }]
+      for (let i = 0; i < 60; i++) yield* producer.send(topic, i % 4, records)
+      const reader = new TopicReader(client, topic, new Map([0, 0, 0, 0].entries()))
+      const found = []
+      while (reader.positions.values().some((offset) => offset < 15))
+        found.push((yield* reader.round([0, 1, 2, 3])).map(({ partition, offset }) => 15 * partition + offset))
+      return found
+    })
+  )
+  expect(rounds.map(({ length }) => length)).toEqual([19, 19, 19, 3])
+  expect(rounds.flat().sort((a, b) => a - b)).toEqual(Array.from({ length: 60 }, (_, i) => i))
 })
 
 it.each([

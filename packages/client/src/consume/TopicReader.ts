@@ -2,8 +2,8 @@
  * Reads a topic from all of its leaders concurrently. Each round sends one fetch to every leader, and long-polls if
  * there are no records yet.
  *
- * **Bounds** A round returns at most `BYTES_MAX` per leader, and nothing is fetched until the caller starts the next
- * round.
+ * **Bounds** A round fetches at most `BYTES_MAX` per leader, and decodes no batch beyond `DECODED_BYTES_MAX`. Nothing is
+ * fetched until the caller starts the next round.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
@@ -13,8 +13,8 @@ import type { Bound } from "../admin/LogOffsets.ts"
 import * as Admin from "../admin/TopicAdmin.ts"
 import { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { recordsIn } from "./Fetch.ts"
 import { startOfLast } from "./LastRecords.ts"
+import { pageOf } from "./Page.ts"
 import { hasMoved, type Range, type Read, readNext, readRound } from "./RangeReader.ts"
 
 export type StartAt =
@@ -48,6 +48,7 @@ export interface FoundRecord extends ReadRecord {
 }
 
 const BYTES_MAX = 1024 * 1024
+const DECODED_BYTES_MAX = 16 * BYTES_MAX
 const READ_COMMITTED = 1
 /**
  * The long-poll time of a round with one leader, and with several. The second is shorter, because an idle leader delays
@@ -115,20 +116,22 @@ export class TopicReader {
       }
       const moved = new Map<number, Bound>()
       const found: Array<FoundRecord> = []
+      let room = DECODED_BYTES_MAX
       for (const [at, range] of ranges.entries()) {
         const read = reads[at]!
         // Damage is reported at once. Another error returns in a round in which no partition advances.
         if (read instanceof ClientError && read.kind === "protocol") return yield* read
         if (startsOver(read))
           this.positions.set(range.partition, yield* Admin.listOffset(client, topic, range.partition, Admin.EARLIEST))
-        if (read instanceof ClientError) continue
+        if (read instanceof ClientError || room <= 0) continue
         const end = this.#ends?.get(range.partition)
         if (end !== undefined && read.state === "deleted") return yield* deletedError(range, read)
         if (end !== undefined && hasMoved(read)) moved.set(range.partition, end)
-        const records = recordsIn(read.batches, range)
-        if (records instanceof ClientError) return yield* records
-        for (const record of records) found.push({ partition: range.partition, ...record })
-        this.positions.set(range.partition, read.nextOffset)
+        const page = pageOf(read, range, room)
+        if (page instanceof ClientError) return yield* page
+        for (const record of page.records) found.push({ partition: range.partition, ...record })
+        room -= page.bytes
+        this.positions.set(range.partition, page.end)
       }
       yield* requireEnds(client, topic, moved)
       return found

@@ -3,14 +3,12 @@
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
 import { END, readOffsets, START } from "../admin/LogOffsets.ts"
-import type { ClientError } from "../connection/ClientError.ts"
+import { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { recordsIn } from "../consume/Fetch.ts"
+import { type Page, pageOf } from "../consume/Page.ts"
 import { readNext } from "../consume/RangeReader.ts"
-import { sizeOf } from "../produce/BatchingProducer.ts"
 
 const FETCH = { maxBytes: 256 * 1024, skipsGap: true }
-/** A page ends after the batch that reaches this size, however well the batches were compressed. */
 const PAGE_BYTES = 1024 * 1024
 const READ_COMMITTED = 1
 
@@ -21,13 +19,6 @@ export interface Range {
   readonly topicId?: string
   readonly partition: number
   readonly from: number
-  readonly end: number
-}
-
-export interface Page {
-  readonly records: ReadonlyArray<ReadRecord>
-  readonly bytes: number
-  /** Where the next page begins. */
   readonly end: number
 }
 
@@ -49,19 +40,8 @@ export const readPage = Effect.fnUntraced(function* (
   range: Range
 ): Effect.fn.Return<Page, ClientError> {
   const topicId = range.topicId ?? (yield* client.retry(() => client.placement(range.topic, true))).topicId
-  const { batches, nextOffset } = yield* readNext(client, { ...range, topicId }, FETCH)
-  const records: Array<ReadRecord> = []
-  let bytes = 0
-  for (const batch of batches) {
-    const found = recordsIn([batch], range)
-    if (!Array.isArray(found)) return yield* found
-    for (const record of found) {
-      records.push(record)
-      bytes += sizeOf(record)
-    }
-    if (bytes >= PAGE_BYTES) return { records, bytes, end: records.at(-1)!.offset + 1 }
-  }
-  return { records, bytes, end: Math.min(nextOffset, range.end) }
+  const page = pageOf(yield* readNext(client, { ...range, topicId }, FETCH), range, PAGE_BYTES)
+  return page instanceof ClientError ? yield* page : page
 })
 
 /** Visits the records of ranges, which share `bytesMax`. Returns whether that was enough for all of them. */
