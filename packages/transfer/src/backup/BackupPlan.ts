@@ -9,6 +9,7 @@ import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { seesWhole } from "@chronik-effect/client/admin/Visibility.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { isUnsetDefault, LOCAL_RETENTION } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -27,7 +28,7 @@ import type { Manifest, SavedTopic } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 import { omittedCompanions } from "./QueueTopics.ts"
 import { saveShareGroup } from "./ShareGroupConfigs.ts"
-import { stableRangeOf } from "./StableRange.ts"
+import { stableRangesOf } from "./StableRange.ts"
 
 /** Kafka's `ConfigSource` of a config that is set on the topic. */
 export const SET_ON_TOPIC = 1
@@ -83,8 +84,12 @@ export const planBackup = Effect.fnUntraced(function* (
   const chosen = all.filter(({ name }) => names.has(name!)).sort(byUrgency)
   yield* requireFilled(client, chosen, isFull, progress)
   const { factorOf } = yield* replicationFactors(client, all)
-  const plan = (some: ReadonlyArray<TopicMetadata>): Effect.Effect<ReadonlyArray<SavedTopic>, Failure> =>
-    Effect.forEach(some, (topic) => planTopic(client, topic.name!, factorOf(topic)), AT_A_TIME)
+  const plan = Effect.fnUntraced(function* (some: ReadonlyArray<TopicMetadata>) {
+    const described = yield* Effect.forEach(some, (one) => describeTopic(client, one.name!, factorOf(one)), AT_A_TIME)
+    const sources = described.flatMap(({ partitions }) => partitions)
+    const ranges = new Map((yield* stableRangesOf(client, sources)).map((range, at) => [sources[at]!, range]))
+    return described.map((one): SavedTopic => ({ ...one, partitions: one.partitions.map((at) => ranges.get(at)!) }))
+  })
   const topics = yield* Effect.forEach(Map.groupBy(chosen, ({ name }) => urgencyOf(name!)).values(), plan)
   // The saved offsets and marks may have passed a job whose copy is in a topic that the queue has just created.
   const later = yield* Admin.listTopics(client)
@@ -186,11 +191,13 @@ const readGroups = Effect.fnUntraced(function* (
   return { offsets: byGroup.flat(), shareIds: [...groups].flatMap(([group, isShare]) => (isShare ? group : [])) }
 })
 
-const planTopic = Effect.fnUntraced(function* (
+type DescribedTopic = Omit<SavedTopic, "partitions"> & { readonly partitions: ReadonlyArray<ProduceTarget> }
+
+const describeTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
   name: string,
   replicationFactor: number
-): Effect.fn.Return<SavedTopic, Failure> {
+): Effect.fn.Return<DescribedTopic, Failure> {
   const topic = yield* client.atAny(() => client.placement(name))
   const configs: Record<string, string> = {}
   const inherited: Record<string, string> = {}
@@ -202,10 +209,6 @@ const planTopic = Effect.fnUntraced(function* (
     else if (INHERITED.includes(config.name) && !isUnsetDefault(config.name, config.value))
       inherited[config.name] = config.value
   }
-  const partitions = yield* Effect.forEach(
-    topic.partitions.keys(),
-    (partition) => stableRangeOf(client, { topic: name, topicId: topic.topicId, partition }),
-    AT_A_TIME
-  )
+  const partitions = topic.partitions.map((_, partition) => ({ topic: name, topicId: topic.topicId, partition }))
   return { name, topicId: topic.topicId, replicationFactor, configs, inherited, partitions }
 })

@@ -1,39 +1,42 @@
-/** Finds the offsets of a partition that a backup must copy, to have every record that was acknowledged before it. */
+/** Finds the offsets that a backup must copy, to have every record that was acknowledged before it. */
 
-import { END, offsetsOf, START } from "@chronik-effect/client/admin/LogOffsets.ts"
-import { lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { END, PARTITIONS_PER_REQUEST, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { awaitStableOffsets } from "@chronik-effect/client/admin/StableOffsets.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readNext } from "@chronik-effect/client/consume/RangeReader.ts"
 import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import * as Effect from "effect/Effect"
-import * as Schedule from "effect/Schedule"
 import { TransferError } from "../errors/TransferError.ts"
 import { BATCH_READ } from "./FetchBatches.ts"
 import type { SavedPartition } from "./Manifest.ts"
 
-const TRANSACTION_POLL_MS = 100
+const AT_A_TIME = { concurrency: 16 } as const
 
 /**
  * Waits for the transactions that are open now, because a committed one may still lack its marker. Later transactions do
  * not prolong the wait. Fails if one outlasts the client's timeout, unless nothing behind it is committed.
  */
-export const stableRangeOf = Effect.fnUntraced(function* (
+export const stableRangesOf = Effect.fnUntraced(function* (
   client: KafkaClient,
-  source: ProduceTarget
-): Effect.fn.Return<SavedPartition, ClientError | TransferError> {
-  const { topic, partition } = source
-  const queries = { startOffset: START, highWatermark: END }
-  const { startOffset, highWatermark } = yield* offsetsOf(client, { topic, partition }, queries)
-  const endOffset = yield* Effect.repeat(lastStableOffset(client, topic, partition), {
-    while: (offset) => offset < highWatermark,
-    schedule: Schedule.spaced(TRANSACTION_POLL_MS),
-    times: Math.ceil(client.timeoutMs / TRANSACTION_POLL_MS)
+  sources: ReadonlyArray<ProduceTarget>
+): Effect.fn.Return<ReadonlyArray<SavedPartition>, ClientError | TransferError> {
+  const logs = yield* readOffsets(
+    client,
+    sources,
+    { start: START, end: END },
+    { partitionsMax: PARTITIONS_PER_REQUEST }
+  )
+  const awaited = sources.map((source, at) => ({ ...source, end: logs[at]!.end }))
+  const stable = yield* awaitStableOffsets(client, awaited, client.timeoutMs)
+  const rangeOf = Effect.fnUntraced(function* (source: ProduceTarget, at: number) {
+    const [{ topic, partition }, { start, end }, offset] = [source, logs[at]!, stable[at]!]
+    if (!(yield* isUndecided(client, source, offset, end)))
+      return yield* new TransferError({ _tag: "transaction-open", topic, partition, offset })
+    return { startOffset: start, endOffset: offset }
   })
-  if (!(yield* isUndecided(client, source, endOffset, highWatermark)))
-    return yield* new TransferError({ _tag: "transaction-open", topic, partition, offset: endOffset })
-  return { startOffset, endOffset }
+  return yield* Effect.forEach(sources, rangeOf, AT_A_TIME)
 })
 
 /** Returns whether all offsets of the range are records of transactions, without a marker that has ended one. */

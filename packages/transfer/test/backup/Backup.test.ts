@@ -1,156 +1,35 @@
-import {
-  appendFileSync,
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync
-} from "node:fs"
-import { tmpdir } from "node:os"
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
-import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
-import { runWithFiles } from "@chronik-effect/platform/input/FileAccess.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { startCluster } from "@chronik-effect/testkit/index.ts"
-import { Effect, type Scope } from "effect"
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
+import { Effect } from "effect"
+import { afterEach, beforeAll, describe, expect, it, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
-import { onImports } from "../../../../test/support/PrivateFaults.ts"
-import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
-import { sha256Of } from "../../src/backup/Manifest.ts"
-import { writePartition } from "../../src/backup/RestoreRecords.ts"
 import { performSteps } from "../../src/backup/RestoreSteps.ts"
-import { completeManifest, verifyTopics } from "../../src/backup/Verify.ts"
 import { TransferError } from "../../src/errors/TransferError.ts"
 import { sendError } from "../objects/Endpoint.ts"
 import { type S3Server, startS3Server } from "../objects/S3Server.ts"
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
-
-const folder = mkdtempSync(join(tmpdir(), "chronik-backup-"))
-let source: EmbeddedBroker
-let target: EmbeddedBroker
-
-beforeAll(async () => {
-  const config = { "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1 }
-  source = await startEmbedded({ config })
-  target = await startEmbedded({ config: { ...config, "log.retention.bytes": 123_456_789 } })
-})
-afterEach(() => void vi.restoreAllMocks())
-afterAll(async () => {
-  await Promise.all([source.close(), target.close()])
-  rmSync(folder, { recursive: true, force: true })
-})
-
-const on = <A, E>(
-  { bootstrap }: Pick<EmbeddedBroker, "bootstrap">,
-  call: (client: KafkaClient) => Effect.Effect<A, E, Scope.Scope>
-): Promise<A> => Effect.runPromise(Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap }), call)))
-
-const create = (broker: EmbeddedBroker, name: string, configs: Record<string, string> = {}, partitions = 1) =>
-  on(broker, (client) => Admin.createTopic(client, { name, partitions, configs: new Map(Object.entries(configs)) }))
-
-const write = (
-  broker: Pick<EmbeddedBroker, "bootstrap">,
-  topic: string,
-  records: ReadonlyArray<RecordInput>,
-  partition = 0,
-  codec: Codec = Codec.NONE
-) =>
-  on(broker, (client) =>
-    Effect.flatMap(makeProducer(client, { codec }), (producer) => producer.send(topic, partition, records))
-  )
-
-const record = (value: string | Uint8Array, timestamp = Date.now()) => ({
-  key: Buffer.from("k"),
-  value: Buffer.from(value),
-  timestamp
-})
-
-/** The committed records of a partition without their offsets, in a form that is quick to compare. */
-const contentOf = (broker: Pick<EmbeddedBroker, "bootstrap">, topic: string, partition = 0) =>
-  on(broker, (client) =>
-    Effect.gen(function* () {
-      const start = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
-      const records = yield* readPartition(
-        client,
-        topic,
-        partition,
-        start,
-        yield* Admin.lastStableOffset(client, topic, partition)
-      )
-      const text = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString("latin1"))
-      return records.map(({ timestamp, key, value, headers }) => ({
-        timestamp,
-        key: text(key),
-        value: text(value),
-        headers
-      }))
-    })
-  )
-
-const configsOf = async (broker: Pick<EmbeddedBroker, "bootstrap">, topic: string) => {
-  const configs = await on(broker, (client) => Admin.topicConfigs(client, topic))
-  return Object.fromEntries(configs.filter(({ source }) => source === 1).map(({ name, value }) => [name, value]))
-}
-
-const topicsOf = async (broker: EmbeddedBroker) => (await on(broker, Admin.listTopics)).map(({ name }) => name)
-
-/** Each topic is backed up into a directory of its name. */
-const backup = (topic: string, ...flags: ReadonlyArray<string>) =>
-  commandLine("backup", join(folder, topic), "--topic", topic, ...flags, "-b", source.bootstrap)
-const restore = (name: string, ...flags: ReadonlyArray<string>) =>
-  commandLine("restore", join(folder, name), ...flags, "-b", target.bootstrap)
-
-const backedUp = async (topic: string, records: ReadonlyArray<RecordInput> = [record("a"), record("b")]) => {
-  await create(source, topic)
-  for (const one of records) await write(source, topic, [one])
-  expect(await backup(topic)).toMatchObject({ code: 0 })
-}
-
-/** Ends the next command after its first piece of work in the phase. */
-const interruptIn = (phase: string): void => {
-  const start = vi.spyOn(TerminalProgress.prototype, "start")
-  const advance = vi.spyOn(TerminalProgress.prototype, "advance").mockImplementation((units) => {
-    if (units === 0 || start.mock.lastCall?.[0] !== phase) return
-    advance.mockRestore()
-    throw new CliFailure("Interrupted.", 130)
-  })
-}
-
-/** A cluster that cannot import, like Apache Kafka: its only user lacks "alter" on the cluster. */
-const startRestricted = async (config: Record<string, string | number> = {}) => {
-  const acls = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
-  const cluster = await startCluster({ nodes: 1, config: { ...acls, ...config } })
-  onTestFinished(() => cluster.close())
-  const added = await commandLine(
-    "acl",
-    "add",
-    "ANONYMOUS",
-    "describe,describe-configs",
-    "--cluster",
-    "--yes",
-    "-b",
-    cluster.bootstrap
-  )
-  expect(added.code).toBe(0)
-  return cluster
-}
-
-const large = (count: number) => Array.from({ length: count }, (_, i) => record(Buffer.alloc(600_000, i)))
+import {
+  backedUp,
+  backup,
+  configsOf,
+  contentOf,
+  create,
+  folder,
+  interruptIn,
+  large,
+  on,
+  record,
+  restore,
+  source,
+  startRestricted,
+  target,
+  write
+} from "./Clusters.ts"
 
 describe("backup and restore", () => {
   it("keep records, timestamps, partitions and configs, in private files", async () => {
@@ -378,6 +257,26 @@ describe("backup", () => {
     }
   )
 
+  it("waits for the transactions of all partitions at once", async () => {
+    await using cluster = await startCluster({ nodes: 1, config: { "transaction.state.log.num.partitions": 1 } })
+    const writer = new Writer("wide", 2)
+    const topics = Array.from({ length: 40 }, (_, i) => `wide-${i}`)
+    await on(cluster, (client) => writer.initialize(client, 600_000))
+    for (const name of topics) {
+      await on(cluster, (client) => Admin.createTopic(client, { name, partitions: 1 }))
+      await write(cluster, name, [record(name)])
+      await on(cluster, (client) => writer.send(client, name, record("open")))
+    }
+    const result = await commandLine("backup", join(folder, "wide"), "--timeout", "2s", "-b", cluster.bootstrap)
+    expect(result).toMatchObject({ code: 0 })
+    const waits = cluster
+      .requests({ api: "ListOffsets" })
+      .filter(({ request }) => request?.topics.length === topics.length)
+    expect(waits.length).toBeGreaterThan(20)
+    await restore("wide")
+    expect((await contentOf(target, "wide-39")).map(({ value }) => value)).toEqual(["wide-39"])
+  })
+
   it("does not wait for a transaction that begins after it", async () => {
     await using cluster = await startCluster({ nodes: 1, config: { "transaction.state.log.num.partitions": 1 } })
     const [first, second] = [new Writer("first", 2), new Writer("second", 2)]
@@ -440,276 +339,6 @@ describe("backup", () => {
       stderr: expect.stringContaining("already holds a complete backup")
     })
     expect((await commandLine("backup", folder, "-b", source.bootstrap)).stderr).toContain("is not empty")
-  })
-})
-
-describe("restore", () => {
-  beforeAll(() => backedUp("intact"))
-
-  const flipped = (at: number) => (bytes: Buffer) =>
-    Buffer.from(bytes).fill(
-      bytes.at(at)! ^ 1,
-      (at + bytes.length) % bytes.length,
-      ((at + bytes.length) % bytes.length) + 1
-    )
-  const replaced = (from: string, to: string) => (bytes: Buffer) => String(bytes).replace(from, to)
-  it.each([
-    ["a changed offset", "0-0.batches", flipped(11), "corrupt batch at byte 0"],
-    ["a changed value", "0-0.batches", flipped(-2), "corrupt batch"],
-    [
-      "a missing batch",
-      "0-0.batches",
-      (bytes: Buffer) => bytes.subarray(0, bytes.length / 2),
-      "does not match its checksum"
-    ],
-    [
-      "a changed manifest",
-      "manifest.json",
-      replaced('"startOffset": 0', '"startOffset": 1'),
-      "does not match its checksum"
-    ],
-    ["a newer format", "manifest.json", replaced('"format": 2', '"format": 3'), "Upgrade chronik-effect"]
-  ])("writes nothing from a backup with %s", async (name, file, change, message) => {
-    cpSync(join(folder, "intact"), join(folder, name), { recursive: true })
-    writeFileSync(join(folder, name, file), change(readFileSync(join(folder, name, file))))
-    expect(await restore(name)).toMatchObject({ code: 1, stderr: expect.stringContaining(message) })
-    expect(await topicsOf(target)).not.toContain("intact")
-  })
-
-  it("reads format 1, which has no share groups", async () => {
-    await backedUp("format-1")
-    const path = join(folder, "format-1", "manifest.json")
-    const manifest = { ...JSON.parse(readFileSync(path, "utf8")).backup, shareGroups: undefined }
-    writeFileSync(path, JSON.stringify({ format: 1, sha256: sha256Of(manifest), backup: manifest }))
-    expect(await restore("format-1")).toMatchObject({ code: 0 })
-    expect((await contentOf(target, "format-1")).map(({ value }) => value)).toEqual(["a", "b"])
-  })
-
-  it.each([1, 2, 3])("does not append to a topic that holds %i other records", async (count) => {
-    const topic = `occupied-${count}`
-    await create(target, topic)
-    await write(
-      target,
-      topic,
-      Array.from({ length: count }, () => record("other"))
-    )
-    expect(await restore("intact", "--topic", `intact=${topic}`)).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining("does not match the backup")
-    })
-    expect(await contentOf(target, topic)).toHaveLength(count)
-    expect(await configsOf(target, topic)).toEqual({})
-  })
-
-  it("keeps other producers out of an unfinished topic, which is a condition", async () => {
-    await backedUp("closed", large(3))
-    interruptIn("Restoring")
-    await restore("closed")
-    await expect(write(target, "closed", [record("other")])).rejects.toThrow("is being restored")
-    const doctor = async () => (await commandLine("doctor", "-b", target.bootstrap)).stdout
-    expect(await doctor()).toContain("The restore of topic closed is unfinished")
-    expect((await restore("intact", "--topic", "intact=closed")).stderr).toContain(
-      "unfinished restore of another topic"
-    )
-    expect(await restore("closed")).toMatchObject({ code: 0 })
-    expect(await contentOf(target, "closed")).toEqual(await contentOf(source, "closed"))
-    expect(await doctor()).not.toContain("topic closed")
-  })
-
-  it("does not continue an unfinished topic from another backup of the same topic", async () => {
-    await backedUp("grown", large(3))
-    await write(source, "grown", [record("later")])
-    await commandLine("backup", join(folder, "grown-later"), "--topic", "grown", "-b", source.bootstrap)
-    interruptIn("Restoring")
-    await restore("grown")
-    expect((await restore("grown-later")).stderr).toContain("unfinished restore of another topic or time")
-  })
-
-  it("continues an unfinished topic beside a waiting consumer", async () => {
-    await create(source, "awaited")
-    for (const one of large(3)) await write(source, "awaited", [one])
-    await on(source, (client) => setGroupOffsets(client, "waiting", [{ topic: "awaited", partition: 0, offset: 2 }]))
-    await backup("awaited")
-    interruptIn("Restoring")
-    await restore("awaited")
-    const member = { groupId: "waiting", memberId: "m", memberEpoch: 0, rebalanceTimeoutMs: 60_000 }
-    const beat = { ...member, subscribedTopicNames: ["awaited"], topicPartitions: [] }
-    await on(target, (client) => client.atCoordinator("waiting", (at) => at.request(ConsumerGroupHeartbeatApi, beat)))
-    expect(await restore("awaited")).toMatchObject({ code: 0 })
-    expect(await on(target, (client) => groupOffsets(client, "waiting"))).toMatchObject([{ offset: 2 }])
-  })
-
-  it("opens no topic without its redrive log", async () => {
-    const topics = ["dead-a", "dead-b", "queue.redriven.workers"]
-    for (const topic of topics) {
-      await create(source, topic)
-      await write(source, topic, [record("a")])
-    }
-    await backup("dead-a", ...topics.slice(1).flatMap((topic) => ["--topic", topic]))
-    await using cluster = await startCluster({ nodes: 1 })
-    onImports(topics[2]!).error("INVALID_RECORD")
-    const { stderr } = await commandLine("restore", join(folder, "dead-a"), "--timeout", "1s", "-b", cluster.bootstrap)
-    expect(stderr).toMatch(/INVALID_RECORD.*\(0% of the records\)/s)
-    for (const topic of topics) expect(await configsOf(cluster, topic)).toHaveProperty(["import.source"])
-  })
-
-  it("does not rely on import.source in a broker without private calls, which may ignore it", async () => {
-    await backedUp("foreign", large(3))
-    await using cluster = await startCluster({ nodes: 1 })
-    const { requestIn } = Connection.prototype
-    vi.spyOn(Connection.prototype, "requestIn").mockImplementation(function (this: Connection, ...request) {
-      this.offeredPrivately = new Map()
-      return requestIn.apply(this, request)
-    })
-    interruptIn("Restoring")
-    await commandLine("restore", join(folder, "foreign"), "-b", cluster.bootstrap)
-    const configs = await configsOf(cluster, "foreign")
-    expect([configs["import.source"], configs["retention.ms"]]).toEqual([undefined, "-1"])
-  })
-
-  it("continues in an open topic, as an earlier build leaves it", async () => {
-    await backedUp("open", large(3))
-    await create(target, "open", { "message.timestamp.before.max.ms": "9223372036854775806", "retention.ms": "-1" })
-    const [first] = await on(source, (client) => readPartition(client, "open", 0, 0, 1))
-    await write(target, "open", [first!])
-    expect(JSON.parse((await restore("open", "--json")).stdout)).toMatchObject({ records: 3, alreadyRestored: 1 })
-    expect(await contentOf(target, "open")).toEqual(await contentOf(source, "open"))
-    expect(await configsOf(target, "open")).toEqual({ "retention.bytes": "-1" })
-  })
-
-  it.each([
-    ["own", {}, true],
-    ["temporary", { "message.timestamp.before.max.ms": "9223372036854775806" }, false]
-  ])("removes the %s retention of an empty topic, and warns only of the user's", async (topic, mark, warns) => {
-    await backedUp(topic, [record("a")])
-    await create(target, topic, { ...mark, "retention.ms": "-1" })
-    expect((await restore(topic)).stderr.includes("loses its retention.ms")).toBe(warns)
-    expect(await configsOf(target, topic)).toEqual({ "retention.bytes": "-1" })
-  })
-
-  describe("of three topics", () => {
-    const topics = ["three-a", "three-b", "three-c"]
-    beforeAll(async () => {
-      for (const topic of topics) {
-        await create(source, topic, { "retention.ms": "3600000" })
-        await write(source, topic, [record("a"), record("b")])
-      }
-      expect(await backup("three-a", "--topic", "three-b", "--topic", "three-c")).toMatchObject({ code: 0 })
-    })
-    type Place = Pick<EmbeddedBroker, "bootstrap">
-    const restoreAt = ({ bootstrap }: Place) => commandLine("restore", join(folder, "three-a"), "-b", bootstrap)
-    const allConfigs = (cluster: Place) => Promise.all(topics.map((topic) => configsOf(cluster, topic)))
-    const OWN = { "retention.ms": "3600000" }
-
-    it("finishes the complete ones, and continues although producers have written to those", async () => {
-      await using cluster = await startCluster({ nodes: 1 })
-      const fault = onImports("three-b").error("INVALID_RECORD")
-      expect(await restoreAt(cluster)).toMatchObject({ code: 1, stderr: expect.stringContaining("INVALID_RECORD") })
-      expect(await allConfigs(cluster)).toEqual([OWN, { ...OWN, "import.source": expect.any(String) }, OWN])
-      fault.remove()
-      await write(cluster, "three-a", [record("live")])
-      expect(await restoreAt(cluster)).toMatchObject({ code: 0 })
-      expect(await allConfigs(cluster)).toEqual([OWN, OWN, OWN])
-      expect(await contentOf(cluster, "three-b")).toEqual(await contentOf(source, "three-b"))
-      expect((await restoreAt(cluster)).stderr).toContain("three-a already exists and partition 0 does not match")
-    })
-
-    it("continues an open one beside newer records in a finished one, but not in itself", async () => {
-      const [mark, value] = ["message.timestamp.before.max.ms", "9223372036854775806"]
-      await restore("three-a", "--topic", "three-a")
-      await write(target, "three-a", [record("live")])
-      await create(target, "three-b", { [mark]: value })
-      expect(await restoreAt(target)).toMatchObject({ code: 0 })
-      await commandLine("topic", "alter", "three-a", "--config", `${mark}=${value}`, "-b", target.bootstrap)
-      expect((await restoreAt(target)).stderr).toContain("three-a already exists and partition 0 does not match")
-    })
-
-    it("finishes the complete ones if a producer writes to an open one, which stays a condition", async () => {
-      const cluster = await startRestricted()
-      const gate = cluster.faults.on("Produce", { topic: "three-a" }).hold()
-      const result = restoreAt(cluster)
-      await gate.waitForHits(1)
-      await write(cluster, "three-b", [record("live")])
-      gate.open()
-      expect(await result).toMatchObject({
-        code: 1,
-        stderr: expect.stringMatching(/cannot close the topics.*three-b-0 was stored at offset 1.*Stop the producers/s)
-      })
-      expect(await allConfigs(cluster)).toEqual([OWN, expect.objectContaining({ "retention.ms": "-1" }), OWN])
-      expect(await commandLine("doctor", "-b", cluster.bootstrap)).toMatchObject({
-        code: 1,
-        stdout: expect.stringContaining("topic three-b is unfinished, so it has no retention")
-      })
-      expect((await commandLine("cluster", "status", "-b", cluster.bootstrap)).stdout).toContain(
-        "three-b is unfinished"
-      )
-      expect((await restoreAt(cluster)).stderr).toContain("does not match the backup")
-    })
-  })
-
-  it("stores the request of a killed run only once, and notices another producer", async () => {
-    const progress = new TerminalProgress({ isTerminal: false, print: () => undefined }, true)
-    const directory = join(folder, "intact")
-    const [saved] = await Effect.runPromise(
-      verifyTopics(directory, await runWithFiles(completeManifest(directory)), [], progress)
-    )
-    const writeFromStart = (topic: string) =>
-      on(target, (client) =>
-        Effect.flatMap(client.placement(topic), ({ topicId }) =>
-          writePartition(client, { topic, topicId, partition: 0 }, saved!.partitions[0]!, 0, progress)
-        )
-      )
-    for (const topic of ["late", "raced"]) await create(target, topic)
-    await writeFromStart("late")
-    await writeFromStart("late")
-    expect(await contentOf(target, "late")).toEqual(await contentOf(source, "intact"))
-    await write(target, "raced", [record("other")])
-    await expect(writeFromStart("raced")).rejects.toThrow("another producer")
-  })
-
-  it("fills an empty topic with the same partition count", async () => {
-    await create(target, "empty", { "message.timestamp.type": "LogAppendTime", "flush.ms": "5" })
-    await create(target, "wider", {}, 2)
-    expect(await restore("intact", "--topic", "intact=empty")).toMatchObject({ code: 0 })
-    expect(await contentOf(target, "empty")).toEqual(await contentOf(source, "intact"))
-    expect(await configsOf(target, "empty")).toEqual({ "flush.ms": "5", "retention.bytes": "-1" })
-    expect((await restore("intact", "--topic", "intact=wider")).stderr).toContain("partition count is 2, not 1")
-  })
-
-  it("asks before it restores records that retention would delete, and rejects an invalid config up front", async () => {
-    await create(source, "old", { "retention.ms": "-1" })
-    await write(source, "old", [record("old", 1_000)])
-    await backup("old")
-    expect((await restore("old", "--config", "retention.ms=7d")).stderr).toContain(
-      "would delete right after the restore"
-    )
-    expect((await restore("old", "--config", "compression.type=none")).stderr).toContain("INVALID_CONFIG")
-    expect(await topicsOf(target)).not.toContain("old")
-    expect(await restore("old", "--config", "retention.ms=7d", "--allow-expired")).toMatchObject({ code: 0 })
-  })
-
-  it("does not start while a group that it would restore has members", async () => {
-    await create(source, "busy")
-    await on(source, (client) => setGroupOffsets(client, "busy", [{ topic: "busy", partition: 0, offset: 0 }]))
-    await backup("busy")
-    await create(target, "elsewhere")
-    const beat = {
-      groupId: "busy",
-      memberId: "m".repeat(22),
-      memberEpoch: 0,
-      rebalanceTimeoutMs: 60_000,
-      subscribedTopicNames: ["elsewhere"],
-      topicPartitions: []
-    }
-    await on(target, (client) =>
-      Effect.andThen(
-        groupOffsets(client, "busy"),
-        client.atCoordinator("busy", (connection) => connection.request(ConsumerGroupHeartbeatApi, beat))
-      )
-    )
-    expect((await restore("busy")).stderr).toContain("Group busy has active members")
-    expect(await topicsOf(target)).not.toContain("busy")
-    expect(await restore("busy", "--skip-groups")).toMatchObject({ code: 0 })
   })
 })
 
@@ -782,15 +411,4 @@ describe("in a bucket", () => {
     s3.objects.delete(partsOf("whole")[0]!)
     expect((await download("whole", "--verify-only")).stderr).toMatch(/The backup is damaged: s3:.* is missing/)
   })
-})
-
-it("restore checks the configs that it is given, as topic create does", async () => {
-  await backedUp("checked")
-  const configs = ["--config", "retention.ms=86400", "--config", "local.retention.ms=1000"]
-  const stderr = expect.stringMatching(/keeps records for only 1.4 minutes.*add --yes/s)
-  expect(await restore("checked", ...configs, "--allow-expired")).toMatchObject({ code: 1, stderr })
-  const { code, stdout } = await restore("checked", ...configs, "--allow-expired", "--json", "--yes")
-  expect(code).toBe(0)
-  const tags = JSON.parse(stdout).findings.map(({ reason }: { reason: { _tag: string } }) => reason._tag)
-  expect(tags).toEqual(expect.arrayContaining(["retention-unit", "local-retention-without-tier"]))
 })

@@ -1,5 +1,5 @@
 /** Waits for the open transactions that hide records from `consume`, and tells the user about those that stay open. */
-import { lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { awaitStableOffsets } from "@chronik-effect/client/admin/StableOffsets.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type OpenTransactionReason, openTransactionAt } from "@chronik-effect/client/consume/OpenTransactions.ts"
@@ -41,17 +41,16 @@ export class HiddenRecords {
       if (awaited.length === 0) return false
       this.#deadlineMs ??= performance.now() + Math.min(WAIT_MS_MAX, this.#client.timeoutMs)
       if (performance.now() >= this.#deadlineMs) return false
-      yield* Effect.sleep(POLL_MS)
-      for (const finding of awaited) {
-        const { topic, partition, offset, hiddenOffsets } = finding.reason
-        const end = offset + hiddenOffsets
-        const stable = yield* lastStableOffset(this.#client, topic, partition)
-        if (stable <= offset) continue
-        this.#ends.set(partition, Math.min(stable, end))
-        this.#findings = this.#findings.flatMap((one) =>
-          one === finding ? openTransactionAt({ topic, partition }, stable, end) : one
-        )
-      }
+      const places = awaited.map(({ reason }) => ({ ...reason, end: reason.offset + reason.hiddenOffsets }))
+      const stable = yield* awaitStableOffsets(this.#client, places, POLL_MS)
+      const passed = new Set(this.#findings).difference(new Set(awaited))
+      const left = places.flatMap((place, at) => {
+        // A new leader's offset may lag.
+        const offset = Math.max(place.offset, stable[at]!)
+        this.#ends.set(place.partition, Math.min(offset, place.end))
+        return openTransactionAt(place, offset, place.end)
+      })
+      this.#findings = [...passed, ...left]
       return true
     })
   }
