@@ -17,6 +17,7 @@ type TopicCheck =
   | "retention"
   | "held-records"
   | "topic-defaults"
+  | "topic-subjects"
 
 type ClusterCheck =
   | "broker-defaults"
@@ -71,6 +72,7 @@ const SUBJECTS: Sentences<Check> = {
   retention: ({ topic }) => `whether the records are older than the retention of ${topic}`,
   "held-records": ({ topic }) => `whether expired records of ${topic} stay only for this group`,
   "topic-defaults": ({ topic }) => `the defaults that apply to topic ${topic}`,
+  "topic-subjects": ({ topic }) => `whether the records of ${topic} need a schema`,
   configs: (resource) => `the configs of ${resourceLabel(resource)}`,
   "topic-configs": ({ topics }) => `the configs of ${listed(topics)}`,
   "broker-defaults": () => "the broker's defaults",

@@ -19,7 +19,7 @@ import { type Failure, unchecked } from "../engine/Checks.ts"
 import { counted, warningsFrom } from "../engine/Plan.ts"
 import type { WriteTarget, Written } from "./WriteTarget.ts"
 
-const REGISTRY_MS = 1_000
+const REGISTRY_MS = 3_000
 /** Kafka's default, which stands in for a retention that the user may not see. */
 const DEFAULT_RETENTION_MS = 7 * 86_400_000
 const PARTS: ReadonlyArray<RecordPart> = ["key", "value"]
@@ -137,8 +137,10 @@ const partitionerCheck = ({ topic, partitions, partition: named, rules }: WriteT
     ])
   })
 
-/** The list has only the subjects that the client may see. Most writes need no registry, so a failure is no finding. */
-const subjectsOf = ({ topic, registry }: CheckedTarget): Effect.Effect<ReadonlyArray<string>> =>
+type Subjects = Effect.Effect<Result.Result<ReadonlyArray<string>, Failure>>
+
+/** The list has only the subjects that the client may see. */
+const subjectsOf = ({ topic, registry }: CheckedTarget): Subjects =>
   registry.pipe(
     Effect.flatMap(
       (client) =>
@@ -149,15 +151,22 @@ const subjectsOf = ({ topic, registry }: CheckedTarget): Effect.Effect<ReadonlyA
         ) ?? Effect.succeed([])
     ),
     Effect.provideService(RetryMsMax, 0),
-    Effect.timeout(REGISTRY_MS),
-    Effect.catch((error) => Effect.as(Effect.logDebug("Cannot check whether the topic has a subject.", error), []))
+    Effect.timeoutOrElse({
+      duration: REGISTRY_MS,
+      orElse: () => Effect.fail({ message: `The schema registry did not respond within ${REGISTRY_MS / 1_000} s.` })
+    }),
+    Effect.result
   )
 
-const schemaCheck = (topic: string, part: RecordPart, subjects: Effect.Effect<ReadonlyArray<string>>): Check =>
+/** Most writes need no registry, so its failure stops none. */
+const schemaCheck = (topic: string, subjects: Subjects): Check =>
   Effect.fnUntraced(function* (records) {
-    const subject = `${topic}-${part}`
-    const isUnused = unencodedOf(records, part) !== undefined && (yield* subjects).includes(subject)
-    return isUnused ? yield* reject({ _tag: "schema-not-used", topic, part, subject }) : []
+    const unencoded = PARTS.filter((part) => unencodedOf(records, part) !== undefined)
+    if (unencoded.length === 0) return []
+    const found = yield* subjects
+    if (Result.isFailure(found)) return [unchecked({ _tag: "topic-subjects", topic }, found.failure)]
+    const part = unencoded.find((one) => found.success.includes(`${topic}-${one}`))
+    return part ? yield* reject({ _tag: "schema-not-used", topic, part, subject: `${topic}-${part}` }) : []
   })
 
 /** Returns a function that checks the next records of a write, before they are sent. It returns each finding only once. */
@@ -165,7 +174,7 @@ export const makeWriteChecks = Effect.fnUntraced(function* (target: CheckedTarge
   const subjects = yield* Effect.cached(subjectsOf(target))
   const checks = [
     ...(target.allowExpired ? [] : [retentionCheck(target)]),
-    ...(target.allowUnencoded ? [] : PARTS.map((part) => schemaCheck(target.topic, part, subjects))),
+    ...(target.allowUnencoded ? [] : [schemaCheck(target.topic, subjects)]),
     partitionerCheck(target)
   ]
   const reported = new Set<Check>()
