@@ -4,7 +4,9 @@ import { join } from "node:path"
 import { VARIABLES } from "@chronik-effect/core/metadata/Variables.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Clock, Context, Duration, Effect, Layer } from "effect"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, onTestFinished, vi } from "vitest"
+import { sendError } from "../../packages/transfer/test/objects/Endpoint.ts"
+import { startS3Server } from "../../packages/transfer/test/objects/S3Server.ts"
 import { commandLine } from "../support/CommandLine.ts"
 import { freePort } from "../support/Ports.ts"
 import { type NodeOptions, Site } from "../support/Site.ts"
@@ -135,6 +137,22 @@ describe("a start", () => {
     await expect(site.start({ archive })).rejects.toThrow("is the archive of an earlier cluster")
     await site.start({ archive, restore: { from: archive } })
     expect(await valuesIn(site)).toEqual(["book"])
+  })
+
+  it.for([
+    ["comes up late", 2, "is the archive of an earlier cluster. Check"],
+    ["stays down", Number.POSITIVE_INFINITY, /cannot check whether .*HTTP 403/]
+  ])("stops on an empty directory if its old archive's store %s", { timeout: 120_000 }, async ([, denials, error]) => {
+    await using site = new Site()
+    const s3 = await startS3Server()
+    onTestFinished(() => s3.close().then(vi.unstubAllEnvs))
+    for (const [name, value] of Object.entries(s3.environment)) vi.stubEnv(name, value)
+    const archive = s3.location("old")
+    await runOnce(site, { archive })
+    rmSync(site.dataDir(), { recursive: true })
+    let left = denials
+    s3.intercept = (_, response, proceed) => (left-- > 0 ? sendError(response, 403, "AccessDenied") : proceed())
+    await expect(site.start({ archive })).rejects.toThrow(error)
   })
 
   it("stops on a salvaged directory too", async () => {

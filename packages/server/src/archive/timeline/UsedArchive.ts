@@ -1,15 +1,35 @@
 /** Keeps a node whose data directory is missing from starting an empty cluster beside the archive of its old one. */
 import { VARIABLES } from "@chronik-effect/core/metadata/Variables.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { localCommand } from "@chronik-effect/platform/terminal/LocalCommand.ts"
 import { readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { Effect, HashMap } from "effect"
+import { Effect, HashMap, Result, Schedule } from "effect"
 import { InvalidNodeConfig, NodeConfig } from "../../config/NodeConfig.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 
 const CHECK_MS = 10_000
+/** The store or its bucket may come up beside a new node. */
+const STORE_WAIT_MS = 30_000
+const RETRY_MS = 500
 
-/** A store that cannot be read does not stop the start, because the archiver reports it. */
+const awaitTimelines = (store: ObjectStore, isNew: () => boolean): Effect.Effect<ReadonlyArray<unknown>, string> =>
+  Effect.suspend(() => {
+    let cause: string | undefined
+    const note = ({ message }: { readonly message: string }): Effect.Effect<void> => {
+      const isFirst = cause === undefined
+      cause = message
+      return isFirst ? Effect.logWarning(`Waiting for the archive's store. ${message}`) : Effect.void
+    }
+    return readTimelines(store).pipe(
+      Effect.tapError(note),
+      Effect.retry({ schedule: Schedule.spaced(RETRY_MS), while: isNew }),
+      Effect.timeout(STORE_WAIT_MS),
+      Effect.mapError(() => cause ?? `The store did not respond within ${STORE_WAIT_MS / 1_000} s.`)
+    )
+  })
+
+/** A store that cannot be read may be such an archive. It stops only a node that has no data to serve. */
 export const rejectUsedArchive = Effect.fnUntraced(function* (
   store: ObjectStore
 ): Effect.fn.Return<void, InvalidNodeConfig, NodeConfig | MetadataStore> {
@@ -20,14 +40,17 @@ export const rejectUsedArchive = Effect.fnUntraced(function* (
     VARIABLES.ownership.keys(image()).length === 0 &&
     !VARIABLES.restorePlan.isSet(image())
   if (restore !== undefined || !isNew()) return
-  const timelines = yield* readTimelines(store).pipe(
-    Effect.timeout(CHECK_MS),
-    Effect.catch(({ message }) => Effect.as(Effect.logDebug(`Cannot check whose archive this is. ${message}`), []))
-  )
-  if (timelines.length === 0) return
+  const timelines = yield* Effect.result(awaitTimelines(store, isNew))
+  if (Result.isSuccess(timelines) && timelines.success.length === 0) return
   // Another node of a new cluster may have begun the archive meanwhile.
   if (shared !== undefined && !(yield* shared.awaitCurrent(CHECK_MS))) return
   if (!isNew()) return
+  if (Result.isFailure(timelines)) {
+    const problem =
+      `This node has no data, and cannot check whether ${store.location} is the archive of an earlier cluster. ` +
+      `${endSentence(timelines.failure)} Start again when the store can be read.`
+    return yield* new InvalidNodeConfig({ problems: [problem] })
+  }
   const check =
     durability === "ephemeral" ? "" : ` Check that ${dataDir} is the right directory, and that its volume is mounted.`
   const problem =
