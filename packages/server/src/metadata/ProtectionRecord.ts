@@ -13,6 +13,8 @@ import { MetadataStore } from "./MetadataStore.ts"
 type Node = NodeConfig | NodeIdentity | MetadataStore
 
 const RETRY_MS = 1_000
+/** An election explains the earlier failures. */
+const WARNED_ATTEMPT = 10
 
 /** The node must have registered, so that its metadata is current. An ephemeral node has at most a copy of stored data. */
 export const checkProtection: Effect.Effect<void, InvalidNodeConfig, Node> = Effect.gen(function* () {
@@ -38,8 +40,13 @@ export const layerProtectionRecord: Layer.Layer<never, never, Node | Observabili
     const write = Effect.gen(function* () {
       while (metadata.image().format < protection.firstFormat)
         yield* asIdle(metadata.awaitOffset(metadata.image().offset + 1))
+      let attempts = 0
+      const report = ({ message }: { readonly message: string }): Effect.Effect<void> =>
+        (++attempts === WARNED_ATTEMPT ? Effect.logWarning : Effect.logDebug)(
+          `This node's settings are not recorded yet, so its next start would be compared with older ones. ${message}`
+        )
       yield* Effect.suspend(() => metadata.propose(change())).pipe(
-        Effect.catch(({ message }) => Effect.logDebug(`The node's settings are not recorded yet. ${message}`)),
+        Effect.catch(report),
         Effect.repeat({ until: isRecorded, schedule: Schedule.spaced(RETRY_MS) })
       )
     })
