@@ -4,6 +4,7 @@ import { dirname, resolve } from "node:path"
 import { aclKey } from "@chronik-effect/core/security/Acl.ts"
 import { readInputs } from "@chronik-effect/plans/apply/Inputs.ts"
 import { type FileSource, parseStateFile, type StateFile } from "@chronik-effect/plans/apply/StateFile.ts"
+import { readBytes } from "@chronik-effect/platform/input/InputFiles.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { StartGate, StartupEntries } from "@chronik-effect/server/config/NodeSettings.ts"
 
@@ -35,6 +36,26 @@ function locate(name: string, from: string): string {
   return isPipe(path) ? "" : path
 }
 
+function passwordIn(path: string): string | undefined {
+  try {
+    return isPipe(path) ? undefined : readBytes(path, "password file").toString("base64")
+  } catch (error) {
+    // The parser takes this password for unknown.
+    if (!(error instanceof CliFailure)) throw error
+    return undefined
+  }
+}
+
+interface Parsed {
+  readonly key: string
+  /** The contents of the password files, by path. */
+  readonly passwords: ReadonlyMap<string, string | undefined>
+  readonly all: ReadonlyArray<StartupEntries>
+}
+
+const hasChanged = (passwords: Parsed["passwords"]): boolean =>
+  passwords.entries().some(([path, password]) => passwordIn(path) !== password)
+
 /** The entries of `atStart` still count while the node applies them, and if the file cannot be read. */
 export function entriesReader(
   source: FileSource,
@@ -46,15 +67,21 @@ export function entriesReader(
     ...started,
     outdated: `That is the file as of the last start. Correct it, and try again: ${cause}`
   })
-  /** A pruning sends a request per user, and parsing a large file blocks the node. */
-  let last: { readonly key: string; readonly all: ReadonlyArray<StartupEntries> } | undefined
+  /** `apply` sends a request per user, and parsing a large file blocks the node. */
+  let last: Parsed | undefined
   const read = (withPasswords: boolean): ReadonlyArray<StartupEntries> => {
     const inputs = readInputs(source.paths, undefined)
     const key = JSON.stringify(inputs.files)
-    if (last?.key === key && !withPasswords) return last.all
-    const file = parseStateFile(inputs, { ...source, locate, isDryRun: true })
+    if (last?.key === key && !(withPasswords && hasChanged(last.passwords))) return last.all
+    const passwords = new Map<string, string | undefined>()
+    const noting = (name: string, from: string): string => {
+      const path = locate(name, from)
+      passwords.getOrInsertComputed(path, passwordIn)
+      return path
+    }
+    const file = parseStateFile(inputs, { ...source, locate: noting, isDryRun: true })
     const ofMistakes = file.mistakes.slice(0, 1).map(({ line, message }) => unreadable(file.sources.at(line, message)))
-    last = { key, all: [entriesOf(file), ...ofMistakes] }
+    last = { key, passwords, all: [entriesOf(file), ...ofMistakes] }
     return last.all
   }
   return (withPasswords) => {
