@@ -163,7 +163,10 @@ async function verify(rewind: Rewind | undefined): Promise<void> {
 
 /** The restored cluster needs a point of its own first. */
 async function retire(site: DrillCluster, { timeline }: Rewind): Promise<void> {
+  // A sync makes hundreds of requests, and fails if one is denied, as it should.
+  proxy.faults = TRANSIENT_FAULTS
   await untilSuccess(() => site.admin.syncArchive())
+  proxy.faults = FAULTS
   await withStore(server.location("drill"), (store) => retireTimeline(store, timeline))
 }
 
