@@ -25,7 +25,7 @@ const UNIT = [
   "packages/server/test/{access,security/{logins,ports}}/*.test.ts",
   "packages/server/test/archive/{{proof,timeline,upload}/*,tier/TierRetention}.test.ts",
   "packages/server/test/{actor,cluster,coordinator,handlers,metadata,progress,quota,registry,replication,restore,share,storage}/**/*.test.ts",
-  "packages/cli/test/commands/serve/GeneratedKeys.test.ts",
+  "packages/embedded/test/GeneratedKeys.test.ts",
   "packages/cli/test/{args,render,commands/run,settings}/**/*.test.ts",
   "test/{manual,tidy}/**/*.test.ts"
 ]

@@ -1,6 +1,6 @@
 /** Every test and every test program belongs to a level: `npm test`, `.ci/run`, or its `--full` or `--weekly`. */
 
-import { readdirSync, readFileSync } from "node:fs"
+import { globSync, readdirSync, readFileSync } from "node:fs"
 import { posix, relative, resolve, sep } from "node:path"
 import { afterAll, expect, it } from "vitest"
 import { createVitest } from "vitest/node"
@@ -99,4 +99,10 @@ it("a test is skipped only by a tag, or on another operating system", () => {
 it("a step installs every program that a tag can name", () => {
   const installed = STEPS.filter(({ command }) => command.includes("test:all")).flatMap(({ needs }) => needs)
   expect(installed).toEqual(expect.arrayContaining([...TEST_PROGRAMS]))
+})
+
+it("has a file for each of Vitest's patterns, so that a moved test keeps its level", () => {
+  const patterns = Array.from(read("vitest.config.ts").matchAll(/"(\S+\.test\.ts)"/g), ([, pattern]) => pattern!)
+  expect(patterns.length).toBeGreaterThan(20)
+  expect(patterns.filter((pattern) => globSync(pattern, { cwd: root }).length === 0)).toEqual([])
 })
