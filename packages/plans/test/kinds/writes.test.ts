@@ -1,6 +1,7 @@
 /** A write that succeeds has a lasting effect, and one that fails says what it has written. */
 import { once } from "node:events"
 import { createServer } from "node:http"
+import type { AddressInfo } from "node:net"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, describe, expect, it } from "vitest"
 import { commandLine, type Printed } from "../../../../test/support/CommandLine.ts"
@@ -140,7 +141,7 @@ it("a write says so if the registry cannot be asked", async () => {
   const topic = await newTopic()
   await using registry = createServer((_, response) => response.writeHead(500).end()).listen(0, "127.0.0.1")
   await once(registry, "listening")
-  const url = `http://127.0.0.1:${registry.address().port}`
+  const url = `http://127.0.0.1:${(registry.address() as AddressInfo).port}`
   expect(await produce(topic, [{ value: "text", partition: 0 }], "--schema-registry-url", url)).toMatchObject({
     code: 0,
     stderr: expect.stringContaining(`Could not check whether the records of ${topic} need a schema.`)
