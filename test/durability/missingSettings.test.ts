@@ -145,12 +145,12 @@ describe("a start", () => {
   ])("stops on an empty directory if its old archive's store %s", { timeout: 120_000 }, async ([, denials, error]) => {
     await using site = new Site()
     const s3 = await startS3Server()
-    onTestFinished(() => s3.close().then(vi.unstubAllEnvs))
+    onTestFinished(() => s3.close().then(() => void vi.unstubAllEnvs()))
     for (const [name, value] of Object.entries(s3.environment)) vi.stubEnv(name, value)
     const archive = s3.location("old")
     await runOnce(site, { archive })
     rmSync(site.dataDir(), { recursive: true })
-    let left = denials
+    let left = Number(denials)
     s3.intercept = (_, response, proceed) => (left-- > 0 ? sendError(response, 403, "AccessDenied") : proceed())
     await expect(site.start({ archive })).rejects.toThrow(error)
   })
