@@ -29,6 +29,7 @@ function conda(commands: string, spec: string): Program {
 
 export const PROGRAMS = {
   root: { probe: '[ "$(id -u)" = 0 ] && unshare --mount true' },
+  btrfs: { probe: "command -v mkfs.btrfs && command -v losetup", install: apt("btrfs-progs") },
   buildah: debian("buildah curl"),
   chromium: {
     probe: "[ -x /usr/bin/chromium ] || [ -x /usr/bin/chromium-browser ] || [ -x /usr/bin/google-chrome ]",
@@ -102,7 +103,7 @@ export type ProgramName = keyof typeof PROGRAMS
 
 /** The programs that a Vitest test may name in its `tags`. */
 export const TEST_PROGRAMS: ReadonlyArray<ProgramName> = [
-  ...(["root", "chromium", "garage", "helm", "java", "kcat", "minio"] as const),
+  ...(["root", "btrfs", "chromium", "garage", "helm", "java", "kcat", "minio"] as const),
   ...(["openssl", "otelcol", "prometheus", "promtool", "pytest", "seaweedfs"] as const)
 ]
 

@@ -66,6 +66,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
       step(
         "process",
         `${VITEST} --project process --project isolated --project testkit --tagsFilter '!full' --maxWorkers 3`,
+        "btrfs",
         ...(["root", "chromium", "helm", "java", "kcat", "openssl", "promtool", "pytest", "seaweedfs"] as const)
       )
     ),
@@ -118,6 +119,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     `${VITEST} --project '!simulation' --tagsFilter full --maxWorkers 1 ${WITH_FULL_TAG}`,
     ...([
       "root",
+      "btrfs",
       "chromium",
       "go",
       "helm",

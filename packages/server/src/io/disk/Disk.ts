@@ -88,7 +88,7 @@ export interface DiskFile {
   readonly evict?: (start: number, end: number) => boolean
   /**
    * Fills [position, position + length) with zeros that occupy disk space, so that a later write there cannot run out
-   * of space.
+   * of space. That holds only if the file system overwrites in place (`Disk.overwriteInPlace`).
    */
   readonly allocate: (position: number, length: number) => void
   /** Like `allocate`, but in the thread pool, because growing a file may have to wait for the file system's journal. */
@@ -131,6 +131,10 @@ export class Disk extends Context.Service<
      * access.
      */
     readonly makeDirectory: (path: string, mode?: number) => void
+    /** Turns off copy-on-write for the files that are created in a directory from now on, if the file system can. */
+    readonly overwriteInPlace?: (directory: string) => void
+    /** Returns bytes that no file system can compress or deduplicate. A disk without it stores zeros at their full size. */
+    readonly incompressible?: (length: number) => Uint8Array
     readonly rename: (from: string, to: string) => void
     /** Removes a file, or a directory with its contents. Does nothing if the path does not exist. */
     readonly remove: (path: string) => void

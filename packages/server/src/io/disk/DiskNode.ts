@@ -14,7 +14,8 @@ import { makeDirectory } from "@chronik-effect/platform/files/MakeDirectory.ts"
 import { fromCLibrary } from "@chronik-effect/platform/runtime/CLibrary.ts"
 import { codeOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Layer } from "effect"
-import { Disk, DiskError, type DiskFile, type DiskOperation, type OpenMode } from "./Disk.ts"
+import { overwriteInPlace } from "./CopyOnWrite.ts"
+import { Disk, DiskError, type DiskFile, type DiskOperation, type DiskSpace, type OpenMode } from "./Disk.ts"
 import { identifyDirectory } from "./FileIdentity.ts"
 import { FileSyncs } from "./FileSyncs.ts"
 import { sendFile } from "./SendFile.ts"
@@ -191,6 +192,13 @@ const truncateInSteps = (at: string, bytes: number, then: () => void, onProgress
   fs.truncate(at, left, (cause) => (cause === null ? truncateInSteps(at, left, then, onProgress) : then()))
 }
 
+/** Blocks are counted in fragments. `bsize` is the best size of a transfer, which virtiofs gives as 1 MiB. */
+export const spaceFrom = (stats: Pick<fs.StatsFs, "bsize" | "frsize" | "blocks" | "bavail">): DiskSpace => {
+  // Node reports `frsize` from version 26.1.
+  const blockBytes = stats.frsize || stats.bsize
+  return { totalBytes: stats.blocks * blockBytes, usableBytes: stats.bavail * blockBytes }
+}
+
 export const disk: Disk["Service"] = Disk.of({
   open: (at, mode) => attempt("open", at, () => new NodeDiskFile(at, fs.openSync(at, FLAGS[mode]))),
   exists: (at) => fs.existsSync(at),
@@ -209,6 +217,8 @@ export const disk: Disk["Service"] = Disk.of({
     }
   },
   makeDirectory: (at, mode) => attempt("makeDirectory", at, () => makeDirectory(at, mode)),
+  overwriteInPlace: (at) => attempt("open", at, () => overwriteInPlace(at)),
+  incompressible: (length) => process.getBuiltinModule("node:crypto").randomBytes(length),
   rename: (from, to) => attempt("rename", from, () => renameFile(from, to)),
   remove: (at) => attempt("remove", at, () => removeTree(at)),
   removeLater: (at, done, onProgress) => {
@@ -226,8 +236,7 @@ export const disk: Disk["Service"] = Disk.of({
     syncDirectoryLater(at, (cause) => done(cause === null ? undefined : diskError("syncDirectory", at, cause))),
   space: (at) => {
     try {
-      const { bsize, blocks, bavail } = fs.statfsSync(at)
-      return { totalBytes: blocks * bsize, usableBytes: bavail * bsize }
+      return spaceFrom(fs.statfsSync(at))
     } catch {
       // A file system that does not report its size is not an error: the protocol has a value for "unknown".
       return undefined

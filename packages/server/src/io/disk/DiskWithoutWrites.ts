@@ -23,6 +23,7 @@ export const withoutWrites = (disk: Disk["Service"]): Disk["Service"] => ({
   ...disk,
   open: (path, mode) => (mode === "read" ? disk.open(path, mode) : discarding(path)),
   makeDirectory: nothing,
+  overwriteInPlace: nothing,
   rename: nothing,
   remove: nothing,
   removeLater: (_path, done) => later(done),

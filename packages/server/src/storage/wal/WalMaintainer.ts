@@ -22,7 +22,7 @@
 import { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { attemptDisk, type DiskError, diskCallback } from "../../io/disk/Disk.ts"
-import { openReserve } from "../directory/Reserve.ts"
+import { fillReserve, openReserve, startReserveBytes } from "../directory/Reserve.ts"
 import { shortageOf } from "../directory/Shortage.ts"
 import { BackgroundPace, startStep } from "./BackgroundPace.ts"
 import { SLICE_BYTES, syncOrYield, type WalFolder, type WalSegmentFile } from "./WalFile.ts"
@@ -229,14 +229,21 @@ export class WalMaintainer {
 
   /** Counts bytes that were written directly to other files. */
   countDirectWrite(bytes: number): void {
-    const neededReserve = this.#needsReserve
+    const neededReserve = this.#needsWholeReserve
     this.#directBytes += bytes
-    if (!neededReserve && this.#needsReserve) this.#signal.notifyLater()
+    if (!neededReserve && this.#needsWholeReserve) this.#signal.notifyLater()
   }
 
-  /** Whether the directory holds more than a segment of data, which makes a reserve worthwhile. */
-  get #needsReserve(): boolean {
+  /** Whether the directory holds more than a segment of data, which makes the whole reserve worthwhile. */
+  get #needsWholeReserve(): boolean {
     return this.#segments.head.sequence > 0 || this.#directBytes > this.#options.segmentBytes
+  }
+
+  /** Another program can fill the disk of any node. A startup uses the reserve only if the disk reports its space. */
+  get #reserveBytes(): number {
+    const { disk, directory, segmentBytes, syncs } = this.#options
+    if (this.#needsWholeReserve) return segmentBytes / 2
+    return syncs && disk.space(directory) !== undefined ? startReserveBytes(segmentBytes) : 0
   }
 
   #start(): void {
@@ -328,7 +335,7 @@ export class WalMaintainer {
     else if (task === "spare") yield* this.#segments.makeSpare(this.#mayUseReserve)
     else if (task !== undefined) yield* this.#fillGently(task)
     else if (this.#erasures.length > 0) yield* this.#eraseSome(this.#erasures[0]!)
-    else if (!isShortageOver && (!this.#needsReserve || !(yield* this.#growReserve))) return "idle"
+    else if (!isShortageOver && !(yield* this.#growReserve)) return "idle"
     this.#noSpace = false
     this.#isReserveSpent = false
     this.#notifyProgress()
@@ -406,11 +413,13 @@ export class WalMaintainer {
   readonly #growReserve: Effect.Effect<boolean, DiskError> = Effect.gen(
     { self: this },
     function* (this: WalMaintainer) {
-      const { disk, directory, segmentBytes, syncs } = this.#options
-      const slice = yield* attemptDisk(() => openReserve(disk, directory, SLICE_BYTES, segmentBytes / 2))
+      const { disk, directory, syncs } = this.#options
+      const totalBytes = this.#reserveBytes
+      if (totalBytes === 0) return false
+      const slice = yield* attemptDisk(() => openReserve(disk, directory, SLICE_BYTES, totalBytes))
       if (slice === undefined) return false
-      const { file, position, length } = slice
-      yield* diskCallback((done) => file.allocateLater(position, length, done)).pipe(
+      const { file } = slice
+      yield* diskCallback((done) => fillReserve(disk, slice, done)).pipe(
         Effect.andThen(syncOrYield(file, syncs)),
         Effect.ensuring(Effect.sync(() => file.close()))
       )

@@ -80,6 +80,7 @@ export function openLog(
 ): OpenedLog {
   const { disk, directory, segmentBytes, syncs } = folder
   disk.makeDirectory(directory)
+  disk.overwriteInPlace?.(directory)
   if (syncs) disk.syncDirectory(disk.join(directory, ".."))
   const names = disk.list(directory)
   const files = openAll(folder, names, LIVE, "write")

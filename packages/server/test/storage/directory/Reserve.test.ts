@@ -1,4 +1,7 @@
+import { randomBytes } from "node:crypto"
+import { gzipSync } from "node:zlib"
 import {
+  fillReserve,
   freeSpaceForStartup,
   leavesSpace,
   makeSpaceCheck,
@@ -6,7 +9,7 @@ import {
   START_BYTES
 } from "@chronik-effect/server/storage/directory/Reserve.ts"
 import { expect, it } from "vitest"
-import type { Disk } from "../../../src/io/disk/Disk.ts"
+import { type Disk, readWhole } from "../../../src/io/disk/Disk.ts"
 import { make } from "../../../src/io/disk/DiskMemory.ts"
 
 const MIB = 1 << 20
@@ -62,4 +65,18 @@ it("the space check trusts an earlier answer only briefly, and only if there was
   expect(check(MIB)).toBe(true)
   micros = 100_000
   expect(check(MIB)).toBe(false)
+})
+
+it.each([0, 2.5 * MIB, 4 * MIB])("a reserve with %i bytes of zeros ends up incompressible", async (zeroBytes) => {
+  const disk = { ...diskWith(() => 100 * MIB), incompressible: (length: number) => randomBytes(length) }
+  disk.open("/data/wal/reserve", "create").allocate(0, zeroBytes)
+  const next = () => openReserve(disk, "/data/wal", MIB, 4 * MIB)
+  for (let slice = next(); slice !== undefined; slice = next()) {
+    const { promise, resolve } = Promise.withResolvers()
+    fillReserve(disk, slice, resolve)
+    expect(await promise).toBeUndefined()
+  }
+  const bytes = readWhole(disk, "/data/wal/reserve")
+  expect(bytes.length).toBe(4 * MIB)
+  expect(gzipSync(bytes).length).toBeGreaterThan(4 * MIB)
 })
