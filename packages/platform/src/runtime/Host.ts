@@ -3,6 +3,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs"
 import { availableParallelism, hostname, networkInterfaces, totalmem } from "node:os"
+import { cgroupMemoryBytes } from "./Cgroups.ts"
 
 /**
  * Returns an address at which other hosts can reach this one: the first external IPv4 address, or else the hostname.
@@ -14,11 +15,15 @@ export const routableAddress = (): string => {
   return hostname()
 }
 
-/** Returns the memory available to this process, including page cache: the host's total, or the container's limit. */
-export const memoryBytes = (): number => {
+/** Returns the memory from which Node derives the size of the heap. It ignores the limit of a parent cgroup. */
+export const memoryBytesSeenByNode = (): number => {
   const limit = process.constrainedMemory()
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem()
 }
+
+/** Returns the memory available to this process, including page cache: the host's total, or the lowest limit on it. */
+export const memoryBytes = (): number =>
+  process.platform === "linux" ? Math.min(memoryBytesSeenByNode(), cgroupMemoryBytes()) : memoryBytesSeenByNode()
 
 const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=(\d+)/g
 

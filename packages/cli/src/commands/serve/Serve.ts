@@ -21,6 +21,7 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { devLink, tellParent } from "../../dev/DevLink.ts"
+import { fitHeapToMemory } from "../../process/HeapSize.ts"
 import { watchParent } from "../../process/ParentWatch.ts"
 import { VERSION } from "../../process/Version.ts"
 import { consoleAddress, openWarnings, renderBanner } from "../../render/banner.ts"
@@ -41,6 +42,7 @@ const EXIT_INTERRUPTED = 130
 const POOL_THREADS = 16
 
 export async function serve(parsed: Parsed): Promise<number> {
+  fitHeapToMemory()
   // It is not too late to set this variable: libuv reads it when the pool is first used.
   process.env.UV_THREADPOOL_SIZE ||= String(POOL_THREADS)
   const isForTests = isSet(parsed, "testing")
