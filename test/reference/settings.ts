@@ -52,7 +52,7 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
   ],
   ["OTEL_EXPORTER_OTLP_ENDPOINT", "The URL of an OpenTelemetry collector. `--otlp-url` overrides it."],
   ["OTEL_EXPORTER_OTLP_HEADERS", "HTTP headers for the collector, as `key=value,key=value`."],
-  ["OTEL_EXPORTER_OTLP_PROTOCOL", "`http/json` (the default) or `http/protobuf`. gRPC is not supported."],
+  ["OTEL_EXPORTER_OTLP_PROTOCOL", "`http/protobuf` (the default) or `http/json`. gRPC is not supported."],
   ["OTEL_EXPORTER_OTLP_COMPRESSION", "`gzip` or `none` (the default)."],
   ["OTEL_EXPORTER_OTLP_TIMEOUT", "The timeout of an export in milliseconds. Default: 10,000."],
   [

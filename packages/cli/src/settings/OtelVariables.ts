@@ -125,7 +125,7 @@ function targetOf(signal: Signal, variables: Variables, { draft, problems }: Res
   return {
     url: url.href,
     headers: Object.fromEntries(headers),
-    protocol: variables.choice(variables.option(signal, "PROTOCOL"), ["http/json", "http/protobuf"]) ?? "http/json",
+    protocol: variables.choice(variables.option(signal, "PROTOCOL"), ["http/json", "http/protobuf"]) ?? "http/protobuf",
     gzip: variables.choice(variables.option(signal, "COMPRESSION"), ["gzip", "none"]) === "gzip",
     timeoutMs: variables.millis(variables.option(signal, "TIMEOUT")) ?? TIMEOUT_MS,
     periodMs: variables.millis(PERIOD_VARIABLES[signal]) ?? PERIOD_MS

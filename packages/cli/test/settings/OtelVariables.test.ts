@@ -32,7 +32,7 @@ it("reads the standard variables, a signal's own before the common ones", () => 
       ...common,
       url: "http://prometheus:9090/otlp",
       headers: { "x-key": "1" },
-      protocol: "http/json",
+      protocol: "http/protobuf",
       periodMs: 60_000
     },
     resource: { "service.name": "orders-log", zone: "eu,1" }

@@ -34,8 +34,8 @@ it("--otlp-sample 1 sends every request, and 2 is rejected", async () => {
   const port = await freePort()
   const collector = createServer(async (request, response) => {
     const body = await text(request).catch(() => "")
-    spans += body.split('"Produce orders"').length - 1
-    response.end("{}")
+    spans += body.split("Produce orders").length - 1
+    response.end()
   }).listen(port, "127.0.0.1")
   onTestFinished(() => void collector.close())
   await once(collector, "listening")
