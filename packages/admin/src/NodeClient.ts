@@ -42,7 +42,7 @@ export function openClients(extraCa: string | undefined): NodeClients {
   }
 }
 
-/** The node closes a connection that is idle for 5 s. The client closes it earlier, so that no request races with that. */
+/** A node of 0.2.0 closes a connection that is idle for 5 s. The client closes it earlier, so that no request races with that. */
 const AGENT = { keepAlive: true, timeout: 4_000 }
 
 const makeAgents = (trust: ClientTrust) =>

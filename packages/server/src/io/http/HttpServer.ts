@@ -36,7 +36,8 @@ const LIMITS = {
   maxHeaderSize: 16 * 1024,
   headersTimeout: HEADERS_MS_MAX,
   requestTimeout: 30_000,
-  keepAliveTimeout: 5_000
+  // A load balancer reuses an idle connection for 60 s, and returns 502 if the server closes it at that moment.
+  keepAliveTimeout: 65_000
 }
 
 /** Runs each request in a fiber of the current scope. A client that disconnects interrupts the fiber. */

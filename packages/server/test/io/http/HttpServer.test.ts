@@ -18,6 +18,14 @@ const request = Effect.fnUntraced(function* (app: HttpApp) {
 
 const run = (test: Effect.Effect<void, unknown, Scope.Scope>) => Effect.runPromise(Effect.scoped(test))
 
+it("keeps an idle connection for longer than a load balancer's 60 s", () =>
+  run(
+    Effect.gen(function* () {
+      const socket = yield* request(Effect.succeed(HttpServerResponse.empty()))
+      expect(String(yield* Effect.promise(() => once(socket, "data")))).toContain("Keep-Alive: timeout=65\r\n")
+    })
+  ))
+
 it("interrupts the handler of a client that disconnects", () =>
   run(
     Effect.gen(function* () {
