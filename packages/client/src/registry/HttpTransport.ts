@@ -46,6 +46,8 @@ const transportTo = (
       new RegistryUnreachable({ message: `Cannot reach the schema registry at ${url.origin}${base}: ${reason}` })
     const headers = {
       accept: `${MEDIA_TYPE}, application/json`,
+      // Confluent Cloud returns a schema's GUID only with this header.
+      "confluent-accept-unknown-properties": "true",
       ...(body === undefined ? {} : { "content-type": MEDIA_TYPE }),
       ...(authorization === undefined ? {} : { authorization })
     }

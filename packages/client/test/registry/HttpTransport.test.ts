@@ -28,6 +28,12 @@ it("sends the URL's credentials and path, and escapes the subject", async () => 
   expect(seen).toEqual([`GET /registry/subjects/a%2F..%2Fb%3F/versions Basic ${btoa("al:p@ss%")}`])
 })
 
+it("asks for the properties that Confluent Cloud omits by default", async () => {
+  const { host } = await serve(({ headers }, response) => response.end(headers["confluent-accept-unknown-properties"]))
+  const get = httpTransport(parseRegistryUrls(`http://${host}`)!)({ method: "GET", url: "/" })
+  expect(await Effect.runPromise(get)).toEqual({ status: 200, body: "true" })
+})
+
 it.each([false, true])("sends a body with its length in bytes, with keepsAlive: %s", async (keepsAlive) => {
   const sockets = new Set<unknown>()
   const { host } = await serve((request, response) => {

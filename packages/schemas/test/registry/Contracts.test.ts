@@ -141,10 +141,29 @@ describe("configs", () => {
     expect(reason("POST /subjects/a/versions", { ...body, schema: "message A {" })).toMatch(/^Invalid schema/)
   })
 
-  it("validateNewSchemas rejects a default of the wrong type", () => {
-    const schema = avro("x?").replace("0", "null")
+  const BAD_DEFAULT = avro("x?").replace("0", "null")
+
+  it.each([
+    ["default", BAD_DEFAULT],
+    ["namespace", avro("x").replace('"name"', '"namespace":"a-b","name"')]
+  ])("a new Avro schema needs a valid %s, unless validateNewSchemas is false", (part, schema) => {
+    for (const request of ["POST /subjects/a/versions", "POST /compatibility/subjects/a/versions?verbose=true"]) {
+      expect(registry.text(request, { schema })).toMatch(new RegExp(`Invalid schema.*${part}.*validateNewSchemas`))
+    }
+    call("PUT /config/a", { validateNewSchemas: false })
     expect(register("a", schema)).toBe(1)
-    call("PUT /config", { validateNewSchemas: true })
-    expect(reason("POST /subjects/b/versions", { schema })).toMatch(/^Invalid schema.*default/)
+  })
+
+  it("an invalid default can be imported, and its schema keeps working", () => {
+    const schema = BAD_DEFAULT
+    call("PUT /mode", { mode: "IMPORT" })
+    expect(register("a", schema, { id: 7 })).toBe(7)
+    call("PUT /mode", { mode: "READWRITE" })
+    registry = registry.compacted()
+    expect(register("a", schema)).toBe(7)
+    expect(call("POST /subjects/a", { schema }).id).toBe(7)
+    expect(call("POST /compatibility/subjects/a/versions", { schema })).toMatchObject({ is_compatible: true })
+    expect(call("POST /subjects/a/versions", having({ owner: "me" })).version).toBe(2)
+    expect(register("a", avro("x?"))).toBe(9)
   })
 })
