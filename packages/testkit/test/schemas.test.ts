@@ -104,6 +104,10 @@ describe("the admin client", () => {
     ])
     expect(await read({ search: "4711", decode: false })).toEqual([])
     await expect(admin.produceWithSchema({ topic: "orders", records })).rejects.toThrow("Set keySchema")
+    const crowded = { topic: "orders", records: [{ value: `[${Array(200_000).fill("{}")}]` }] }
+    await expect(admin.produceWithSchema({ ...crowded, valueSchema: { subject: "orders-value" } })).rejects.toThrow(
+      "The value of record 1 has more than 200000 JSON values"
+    )
   })
 
   test("manages subjects", async ({ broker }) => {

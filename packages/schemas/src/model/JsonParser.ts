@@ -22,6 +22,7 @@ const LENIENT_NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 const LINE_COMMENT = /\/\/[^\r\n]*/y
 const ESCAPE = /\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/y
 const WORDS = [true, false, null]
+const PARTS_MAX = 4_096
 
 const isSpace = (code: number): boolean => code === 32 || code === 10 || code === 13 || code === 9
 
@@ -33,6 +34,8 @@ export class JsonParser<N> {
   private builds = true
   /** The text before `compactedEnd` without its spaces, if no values are built. */
   private compacted = ""
+  /** The rest of that text. Appending each part by itself would keep an object per token. */
+  private readonly parts: Array<string> = []
   private compactedEnd = 0
   private at = 0
 
@@ -54,7 +57,7 @@ export class JsonParser<N> {
   compact(): string {
     this.builds = false
     this.parse()
-    return this.compacted + this.text.slice(this.compactedEnd)
+    return this.compacted + this.parts.join("") + this.text.slice(this.compactedEnd)
   }
 
   private fail(reason: string): never {
@@ -74,7 +77,8 @@ export class JsonParser<N> {
       while (isSpace(this.text.charCodeAt(this.at))) this.at++
     } while (this.dialect.lenient && this.text[this.at] === "/" && this.skipComment())
     if (this.at > start && !this.builds) {
-      this.compacted += this.text.slice(this.compactedEnd, start)
+      this.parts.push(this.text.slice(this.compactedEnd, start))
+      if (this.parts.length === PARTS_MAX) this.compacted += this.parts.splice(0).join("")
       this.compactedEnd = this.at
     }
     return this.text[this.at]

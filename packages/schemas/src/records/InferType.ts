@@ -1,4 +1,5 @@
 /** Infers the type of a schema whose author did not state it. */
+import { jsonShapeProblem } from "@chronik-effect/core/base/JsonShape.ts"
 import { hasProperty } from "effect/Predicate"
 import * as Result from "effect/Result"
 import type { SchemaType } from "../model/SchemaFormat.ts"
@@ -40,6 +41,7 @@ interface Inference {
 
 const EVIDENCE = [...JSON_SCHEMA_KEYWORDS, "type", "enum", "const", "not", "patternProperties", "additionalProperties"]
 const SHARED_TYPES: ReadonlySet<unknown> = new Set(["string", "boolean", "null"])
+const JSON_START = /^\s*["{[]/
 const PROTOBUF_KEYWORD = /\b(syntax|edition|package|import|message|enum)\b/
 
 const isAmbiguous = (schema: unknown): boolean => {
@@ -60,12 +62,14 @@ function inferFromJson(schema: unknown, known: SchemaType | undefined): Inferenc
 
 function inferenceOf(text: string, fileName: string, stated: SchemaType | undefined): Inference {
   const known = stated ?? BY_FILE_NAME.find(([pattern]) => pattern.test(fileName))?.[1]
+  // The registry says which limit is exceeded. Protobuf starts with none of these characters, and has other limits.
+  if (JSON_START.test(text) && jsonShapeProblem(text) !== undefined) return { type: known ?? "AVRO" }
   let schema: unknown
   try {
     schema = JSON.parse(text)
   } catch {
     // Malformed JSON goes to the registry as Avro, so that the error says where the JSON is wrong.
-    if (known !== undefined || /^\s*["{[]/.test(text)) return { type: known ?? "AVRO" }
+    if (known !== undefined || JSON_START.test(text)) return { type: known ?? "AVRO" }
     return PROTOBUF_KEYWORD.test(text) ? { type: "PROTOBUF" } : { type: "PROTOBUF", doubt: "no-keyword" }
   }
   return inferFromJson(schema, known)

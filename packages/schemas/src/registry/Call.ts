@@ -1,6 +1,7 @@
 /** One request to the REST API: its parameters, and the permissions of its client. */
 
 import { repeatedKeyProblem } from "@chronik-effect/core/base/JsonKeys.ts"
+import { jsonShapeProblem } from "@chronik-effect/core/base/JsonShape.ts"
 import { isObject, type JsonObject } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
 import type { RegistryState } from "./RegistryState.ts"
@@ -101,6 +102,8 @@ export class Call {
   }
 
   body(): JsonObject {
+    const excess = jsonShapeProblem(this.#body ?? "")
+    if (excess !== undefined) fail(Code.BAD_REQUEST, `The request's body ${excess}`)
     let value: unknown
     try {
       value = JSON.parse(this.#body ?? "")

@@ -5,6 +5,7 @@
  * A permanent deletion would let compaction remove the highest id. It therefore also writes that id to a NOOP record,
  * which other registries skip.
  */
+import { jsonShapeProblem } from "@chronik-effect/core/base/JsonShape.ts"
 import { SCHEMA_TYPES, type SchemaType } from "../model/SchemaFormat.ts"
 import { contextOf, qualify, scopeNamed } from "./Subject.ts"
 
@@ -175,6 +176,8 @@ const isConfluentContract = ({ schemaType, metadata, ruleSet }: JsonObject): boo
   })
 
 export const objectIn = (text: string): JsonObject => {
+  const excess = jsonShapeProblem(text)
+  if (excess !== undefined) throw new Error(`the key or the value ${excess}`)
   const value: unknown = JSON.parse(text)
   if (!isObject(value)) throw new Error("the key or the value is not a JSON object")
   return value

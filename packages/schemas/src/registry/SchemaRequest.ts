@@ -1,8 +1,9 @@
 /** Reads the body of a request that has a schema, and checks its limits. */
+import { jsonShapeProblem } from "@chronik-effect/core/base/JsonShape.ts"
 import { REFERENCES_MAX, SCHEMA_BYTES_MAX } from "../model/Limits.ts"
 import { SCHEMA_TYPES, type SchemaType } from "../model/SchemaFormat.ts"
 import { isInt32, isObject, isReference, type JsonObject, type Reference } from "./Records.ts"
-import { Code, fail } from "./RegistryError.ts"
+import { Code, fail, UnparsedSchema } from "./RegistryError.ts"
 import { SUBJECT_CHARACTERS_MAX } from "./Subject.ts"
 
 /** An omitted `schema`, `metadata` or `ruleSet` is taken from the subject's latest version. */
@@ -46,8 +47,7 @@ export const readSchemaRequest = (body: JsonObject): SchemaRequest => {
   if (typeof schema === "string" && !schema.isWellFormed()) invalid("The schema is not valid Unicode.")
   return {
     schemaType,
-    schema:
-      typeof schema === "string" ? withLineFeeds(schemaType, checkSize(schema.replace(/^\ufeff/, ""))) : undefined,
+    schema: typeof schema === "string" ? schemaText(schemaType, schema) : undefined,
     references: referencesOf(body.references ?? []),
     metadata,
     ruleSet,
@@ -61,12 +61,20 @@ export const readSchemaRequest = (body: JsonObject): SchemaRequest => {
   }
 }
 
+const schemaText = (type: SchemaType, given: string): string => {
+  const text = checkSize(given.replace(/^\ufeff/, ""))
+  if (type === "PROTOBUF") return withLineFeeds(text)
+  const excess = jsonShapeProblem(text)
+  if (excess !== undefined) throw new UnparsedSchema(type, `The schema ${excess}`)
+  return text
+}
+
 /**
  * Only a line feed ends a Protobuf comment, which would swallow the rest of a text whose lines end with CR alone. The
  * parser does not convert them, because a stored schema must keep its meaning.
  */
-const withLineFeeds = (type: SchemaType, text: string): string =>
-  type === "PROTOBUF" && text.includes("//") && !text.trim().includes("\n") ? text.replaceAll("\r", "\n") : text
+const withLineFeeds = (text: string): string =>
+  text.includes("//") && !text.trim().includes("\n") ? text.replaceAll("\r", "\n") : text
 
 /** Templates and shell scripts often put a number in quotes. */
 const numeric = (value: unknown): unknown =>

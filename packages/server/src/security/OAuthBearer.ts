@@ -5,6 +5,7 @@
  * An invalid token is rejected immediately. The RFC has the server first send an error status for the client to
  * acknowledge, but kafkajs mistakes that status for success, and no client needs it.
  */
+import { jsonShapeProblem } from "@chronik-effect/core/base/JsonShape.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
@@ -45,6 +46,10 @@ const makeCheck = async (rules: TokenRules, environment: Environment): Promise<C
   const { jwtVerify } = await import("jose")
   const keys = await openKeySet({ ...environment, url: rules.keys, refreshMs: rules.keysMaxAgeMs })
   return async (token) => {
+    for (const part of token.split(".", 2)) {
+      const excess = jsonShapeProblem(Buffer.from(part, "base64url").toString())
+      if (excess !== undefined) throw new Error(`its header or payload ${excess}`)
+    }
     const { payload } = await jwtVerify(token, keys, {
       clockTolerance: rules.clockSkewSeconds,
       requiredClaims: ["exp", rules.nameClaim],

@@ -59,6 +59,13 @@ describe("the admin port", () => {
     ["/api/Nothing", {}, 404, 'Unknown call "Nothing"'],
     ["/api/Status", { method: "DELETE" }, 405, "GET or POST"],
     ["/api/Status", { method: "POST", body: "{}" }, 415, "content-type"],
+    [
+      "/api/Status",
+      { method: "POST", headers: { "content-type": "application/json" }, body: "[".repeat(1_001) },
+      400,
+      "levels of nesting"
+    ],
+    ["/rpc", { method: "POST", body: "{}\n".repeat(200_001) }, 400, "more than 200000 JSON values"],
     ["/rpc", {}, 405, "POST"],
     ["/rpc", { method: "POST", body: "nonsense" }, 400, "one JSON message per line"],
     ["/rpc", { method: "POST", body: "x".repeat(1024 * 1024 + 1) }, 413, "the limit is 1048576"]

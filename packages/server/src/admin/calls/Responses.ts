@@ -1,6 +1,7 @@
 /** The request bodies and the plain JSON responses of the admin port. */
 
 import { repeatedKeyProblem } from "@chronik-effect/core/base/JsonKeys.ts"
+import { jsonShapeProblem } from "@chronik-effect/core/base/JsonShape.ts"
 import type { AdminReason } from "@chronik-effect/core/model/AdminReason.ts"
 import type { Reason } from "@chronik-effect/core/model/Reason.ts"
 import { ByteSize, Effect, Stream } from "effect"
@@ -38,7 +39,7 @@ export const errorBodyOf = ({ _tag, message, code, reason }: Fault): object => (
 export const wrongMethod = (allow: string, message: string): Effect.Effect<never, Fault> =>
   Effect.fail({ ...fault(405, "InvalidInput", message), allow })
 
-/** Returns the body without a byte order mark. */
+/** Returns the body without a byte order mark. As JSON, it is within the limits on its shape. */
 export const bodyOf = (request: HttpServerRequest): Effect.Effect<string, Fault> =>
   request.arrayBuffer.pipe(
     Effect.provideService(MaxBodySize, ByteSize.bytes(BODY_BYTES_MAX)),
@@ -55,13 +56,18 @@ export const bodyOf = (request: HttpServerRequest): Effect.Effect<string, Fault>
         catch: () =>
           fault(400, "InvalidInput", "The request body is not valid UTF-8. Convert it, and send binary data as base64.")
       })
-    )
+    ),
+    Effect.tap((text) => {
+      const excess = jsonShapeProblem(text)
+      return excess === undefined ? Effect.void : Effect.fail(fault(400, "InvalidInput", `The request body ${excess}`))
+    })
   )
 
 /** A config, whose name has a dot, may be a 64-bit integer. It becomes text, because a number would round it. */
 const withExactConfigs = (name: string, value: unknown, context?: { readonly source?: string }): unknown =>
   name.includes(".") && /^-?\d{16,}$/.test(context?.source ?? "") ? context?.source : value
 
+/** Parses the result of `bodyOf`, or one of its lines. */
 export const jsonOf = (text: string): Effect.Effect<unknown, Fault> => {
   const reviver = /\d{16}/.test(text) ? withExactConfigs : undefined
   return Effect.try({

@@ -10,6 +10,7 @@ import { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.t
 import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { headersOf, type RecordToProduce } from "@chronik-effect/core/admin/ProduceRpcs.ts"
+import { jsonShapeProblem } from "@chronik-effect/core/base/JsonShape.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { roleOf } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -205,6 +206,19 @@ const copyOf = Effect.fnUntraced(function* (kafka: InternalClient, request: Inpu
 const ENCODED =
   'is already encoded with a schema. Copy it with "produce", or pass the JSON of its "decodedKey" or "decodedValue".'
 
+/** Other text is encoded as one string, whatever it contains. */
+const JSON_CONTAINER = /^\s*[{[/]/
+
+/** A record's JSON is a string in the request, so the limits on the request's shape have not covered it. */
+const checkShapes = Effect.fnUntraced(function* (records: ReadonlyArray<Outgoing>, part: "key" | "value") {
+  const decoder = new TextDecoder()
+  for (const [at, record] of records.entries()) {
+    const text = decoder.decode(record[part] ?? undefined)
+    const excess = JSON_CONTAINER.test(text) ? jsonShapeProblem(text) : undefined
+    if (excess !== undefined) return yield* new InvalidInput({ message: `The ${part} of record ${at + 1} ${excess}` })
+  }
+})
+
 export const produceHandlers = (kafka: InternalClient, parts: ProduceParts) => ({
   Produce: (request: Input<"Produce">) =>
     Effect.flatMap(outgoingOf(request.records), (outgoing) => write(kafka, parts, request, outgoing)),
@@ -222,6 +236,8 @@ export const produceHandlers = (kafka: InternalClient, parts: ProduceParts) => (
       // A schema id starts with a zero byte, and JSON never does. A string schema would encode such data a second time.
       const at = outgoing.findIndex((record) => (key && record.key?.[0] === 0) || (value && record.value?.[0] === 0))
       if (at >= 0) return yield* new InvalidInput({ message: `Record ${at + 1} ${ENCODED}` })
+      if (key !== undefined) yield* checkShapes(outgoing, "key")
+      if (value !== undefined) yield* checkShapes(outgoing, "value")
       const encoded = yield* withRegistry(parts.registry, (client) => encodeRecords(client, { key, value }, outgoing))
       return yield* write(kafka, parts, request, encoded)
     })

@@ -51,6 +51,7 @@ const tokenOf = (
 }
 const messageOf = (token: string, header = "n,,"): string => `${header}\u0001auth=Bearer ${token}\u0001\u0001`
 
+const DEEP = Buffer.from(`{"a":${"[".repeat(1_000)}${"]".repeat(1_000)}}`).toString("base64url")
 const BOTH = { "expected.issuer": "us", "expected.audience": "kafka,queue" }
 const BY_EMAIL = { "sub.claim.name": "email" }
 
@@ -85,6 +86,8 @@ it.each<[string, (token: string) => string, string]>([
   ["acts as another user", (token) => messageOf(token, "n,a=root,"), "carol tried to act as root"],
   ["asks for channel binding", (token) => messageOf(token, "y,,"), "not valid OAUTHBEARER"],
   ["has no token", (token) => `n,,\u0001xauth=Bearer ${token}\u0001\u0001`, "not valid OAUTHBEARER"],
+  ["has a deeply nested header", (token) => messageOf(token.replace(/^[^.]*/, DEEP)), "levels of nesting"],
+  ["has a deeply nested payload", (token) => messageOf(token.replace(/\.[^.]*/, `.${DEEP}`)), "levels of nesting"],
   ["has other pairs and spaces", (token) => `n,,\u0001host=h\u0001auth=bearer  ${token}\u0001\u0001`, "User:carol"]
 ])("a message that %s", async (_, message, outcome) => {
   await using node = await start()
