@@ -5,10 +5,21 @@ import type { Step } from "./Page.ts"
 const NEEDS_YES =
   /chronik-effect topic (alter emails .*--unset import\.source|delete (audit|orders(-trial)? -b \$(SOURCE|TARGET)))(?!.*--yes)/g
 
+/** A start that leaves out the authorizer of the start before it. */
+const DROPS_AUTHORIZER = /serve --data-dir source-data .*--schema-registry-port 18081/
+
+const upgraded = (command: string): string =>
+  command.replace(NEEDS_YES, "$& --yes").replace(DROPS_AUTHORIZER, "$& --set authorizer.class.name=")
+
+const reworded = (output: string): string =>
+  output.replace("Remove it unless this is a rehearsal.", "Set it to false unless this is a rehearsal.")
+
 /** A later release may add lines after the output that a page waits for. */
 export function asReleased(given: Step): Step {
-  const step = given.kind === "command" ? { ...given, text: given.text.replace(NEEDS_YES, "$& --yes") } : given
-  if (step.kind !== "command" || step.output === undefined || step.markers.has("background")) return step
+  if (given.kind !== "command") return given
+  const step = { ...given, text: upgraded(given.text) }
+  if (step.output === undefined) return step
+  if (step.markers.has("background")) return { ...step, output: { ...step.output, text: reworded(step.output.text) } }
   const output = step.markers.has("eventually") ? { ...step.output, text: `${step.output.text}\n...` } : undefined
   return { ...step, output }
 }
