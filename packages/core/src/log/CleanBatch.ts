@@ -208,8 +208,8 @@ export const FILLER_OFFSETS_MAX = 2 ** 31
 /**
  * Creates a filler batch: an empty batch, without a producer, that covers the offsets [baseOffset, endOffset) of
  * removed batches. Fillers keep the batches of a compacted log contiguous, which makes a flipped bit in a base offset
- * detectable although no CRC covers that field. A filler takes 61 bytes. Clients already handle empty batches, because
- * Kafka's compaction produces them too.
+ * detectable although no CRC covers that field. A filler takes 61 bytes. `record/EmptyBatches.ts` decides
+ * whether a consumer gets it.
  */
 export const fillerBatch = (baseOffset: number, endOffset: number, leaderEpoch: number): Uint8Array => {
   assert(

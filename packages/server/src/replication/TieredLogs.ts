@@ -17,7 +17,7 @@ export interface TieredRead {
 }
 
 /** The reader must copy the slices before it yields, because the next download may free them. */
-export interface CachedRead extends Pick<Read, "slices" | "bytes" | "hasRecords" | "nextOffset"> {
+export interface CachedRead extends Pick<Read, "slices" | "bytes" | "hasRecords" | "hasEmptyBatch" | "nextOffset"> {
   readonly aborted: () => ReadonlyArray<AbortedTransaction>
 }
 

@@ -146,7 +146,7 @@ it("compacts imported batches within max.compaction.lag.ms, and keeps their offs
   const shapes = batchesIn(await fetchOne(peer, topic)).map((batch) =>
     [RecordBatch.baseOffset, RecordBatch.endOffset, RecordBatch.recordsCount].map((field) => field(batch, 0)).join(" ")
   )
-  expect(shapes.slice(0, 4)).toEqual(["0 3 0", "3 6 1", "6 8 1", "8 10 0"])
+  expect(shapes.slice(0, 3)).toEqual(["3 6 1", "6 8 1", "10 11 1"])
   const { stdout } = await cli("consume", "compacted")
   expect(stdout).toBe(`4\nnew\n${2 ** 31}\n`)
 })

@@ -4,6 +4,7 @@ import { abortedBetween, inResponseOrder } from "@chronik-effect/core/archive/Ab
 import { extentAt, indexAfter } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { hasRecords } from "@chronik-effect/core/metadata/Tiers.ts"
+import { isEmptyBatch } from "@chronik-effect/core/record/EmptyBatches.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Deferred, Effect, FiberSet, type Scope } from "effect"
@@ -49,7 +50,7 @@ const gather = (
   maxBytes: number,
   minOneBatch: boolean
 ): CachedRead | number => {
-  const read = { slices: [] as Array<Uint8Array>, bytes: 0, hasRecords: false, nextOffset: from }
+  const read = { slices: [] as Array<Uint8Array>, bytes: 0, hasRecords: false, hasEmptyBatch: false, nextOffset: from }
   const used: Array<Chunk> = []
   const firstBatches = new Map<number, number>()
   let extents = root
@@ -74,6 +75,7 @@ const gather = (
       if (RecordBatch.isTransactional(bytes, pos) && !firstBatches.has(RecordBatch.producerId(bytes, pos)))
         firstBatches.set(RecordBatch.producerId(bytes, pos), read.nextOffset)
       read.hasRecords ||= RecordBatch.recordsCount(bytes, pos) > 0
+      read.hasEmptyBatch ||= isEmptyBatch(size)
       read.nextOffset = RecordBatch.endOffset(bytes, pos)
       read.bytes += size
       pos += size

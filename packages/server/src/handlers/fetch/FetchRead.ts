@@ -218,10 +218,10 @@ const readTier = (
   const cached = tiered.readCached(log, target.fetchOffset, end, maxBytes, first)
   const nothing = found(target, log, undefined, undefined, 0)
   if (typeof cached === "number") return { ...nothing, miss: { log, offset: cached, maxBytes } }
-  const { nextOffset, hasRecords, slices, bytes } = cached
+  const { nextOffset, hasRecords, hasEmptyBatch, slices, bytes } = cached
   if (!hasRecords && nextOffset < end)
     return nextOffset < log.localStartOffset ? { ...nothing, countedBytes: maxBytes } : nextOffset
-  const read = copyOf({ ...emptyRead(nextOffset), slices: [...slices], bytes, hasRecords }, log)
+  const read = copyOf({ ...emptyRead(nextOffset), slices: [...slices], bytes, hasRecords, hasEmptyBatch }, log)
   return { ...nothing, read, cached, countedBytes: Number.POSITIVE_INFINITY }
 }
 

@@ -5,9 +5,10 @@
  * Leases keep the records' memory from being reused until the connection has handed the bytes to the kernel.
  * @see KIP-227 (the partitions in an incremental response)
  */
-import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { RecordSlices } from "@chronik-effect/core/protocol/codec/RecordSlices.ts"
+import { batchesForConsumer, isFitForConsumer, sizeOf } from "@chronik-effect/core/record/EmptyBatches.ts"
 import type { Lease } from "../../network/RequestHandler.ts"
 import type { Partition } from "../../replication/Partition.ts"
 import type { CurrentLeaders } from "../request/CurrentLeaders.ts"
@@ -60,8 +61,9 @@ export const buildFetchResult = (
   const topics = new TopicResponses(context.named ?? [])
   for (const found of reads) {
     topics.addIdleBefore(found.target)
-    const partitionRead = committedOnly && isOutdated(found) ? withoutRecords(found) : found
+    const partitionRead = committedOnly && isOutdated(found) ? withoutRecords(found) : forConsumer(found)
     const { target, read } = partitionRead
+    if (costlyAssertions) assert(isFitForConsumer(read?.slices ?? []), "a reader must report its empty batches")
     if (errorCode === ErrorCode.NONE) errorCode = partitionRead.errorCode
     if (read !== undefined && read.bytes > 0) {
       bytes += read.bytes
@@ -142,6 +144,13 @@ export const makeIdle = (found: PartitionRead, context: FetchContext, committedO
  */
 const isOutdated = ({ partition, cleanings, cached }: PartitionRead): boolean =>
   cached === undefined && partition !== undefined && partition.store.producers.transactions.cleanings !== cleanings
+
+/** Leaves out the empty batches that a consumer must not get. The limits of the fetch have counted the stored bytes. */
+const forConsumer = (found: PartitionRead): PartitionRead => {
+  if (found.read?.hasEmptyBatch !== true) return found
+  const slices = batchesForConsumer(found.read.slices)
+  return { ...found, read: { ...found.read, slices, bytes: sizeOf(slices) } }
+}
 
 const withoutRecords = (partitionRead: PartitionRead): PartitionRead => {
   releaseReads([partitionRead])

@@ -4,6 +4,7 @@
  *
  * It reports no damage. A run ends before anything unusual, and an ordinary read from there finds out what that is.
  */
+import { isEmptyBatch } from "@chronik-effect/core/record/EmptyBatches.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/disk/Disk.ts"
@@ -61,15 +62,17 @@ const leadingBatches = ({ manifest }: LogView, bytes: Uint8Array, offset: number
   let pos = 0
   let nextOffset = offset
   let hasRecords = false
+  let hasEmptyBatch = false
   while (pos + RecordBatch.HEADER_BYTES <= bytes.length) {
     const size = batchSizeAt(bytes, pos, nextOffset, bytes.length - pos)
     if (size === 0 || RecordBatch.endOffset(bytes, pos) > endOffset) break
     if (!hasRecordedEpoch(manifest.epochs, bytes, pos)) break
     hasRecords ||= RecordBatch.recordsCount(bytes, pos) > 0
+    hasEmptyBatch ||= isEmptyBatch(size)
     nextOffset = RecordBatch.endOffset(bytes, pos)
     pos += size
   }
-  return { ...emptyRead(nextOffset), slices: [bytes.subarray(0, pos)], bytes: pos, hasRecords }
+  return { ...emptyRead(nextOffset), slices: [bytes.subarray(0, pos)], bytes: pos, hasRecords, hasEmptyBatch }
 }
 
 /** Returns a position at or shortly after the batch that contains `offset`. Throws `StorageError`. */

@@ -11,6 +11,7 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadonlyLeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
+import { isEmptyBatch } from "@chronik-effect/core/record/EmptyBatches.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/disk/Disk.ts"
@@ -37,6 +38,8 @@ export interface Read {
    * some clients treat a response with only empty batches (left by compaction) as the end of the log.
    */
   readonly hasRecords: boolean
+  /** Whether the slices include an empty batch. Only then must a fetch filter them (`core/record/EmptyBatches.ts`). */
+  readonly hasEmptyBatch: boolean
   /** The size of the pooled buffers that the leases hold. It exceeds `bytes` if only part of a buffer is used. */
   readonly pinnedBytes: number
   /** The offset at which the next read starts. */
@@ -54,6 +57,7 @@ export const emptyRead = (offset: number): Read => ({
   leases: [],
   bytes: 0,
   hasRecords: false,
+  hasEmptyBatch: false,
   pinnedBytes: 0,
   nextOffset: offset,
   cold: undefined,
@@ -284,6 +288,7 @@ class FileScan {
       if (wanted) {
         if (start < 0) start = pos
         if (!read.hasRecords) read.hasRecords = RecordBatch.recordsCount(bytes, pos) > 0
+        if (isEmptyBatch(size)) read.hasEmptyBatch = true
         read.nextOffset = end
         read.bytes += size
       }
@@ -330,6 +335,7 @@ class FileScan {
   #verify(bytes: Uint8Array, start: number, end: number, position: number): void {
     const isVerified = !this.#verifiesAll && this.#file.isVerified(position + start, position + end)
     for (let pos = start; pos < end; pos += RecordBatch.sizeInBytes(bytes, pos)) {
+      if (!isVerified && isEmptyBatch(RecordBatch.sizeInBytes(bytes, pos))) this.#file.markEmptyBatch(position + pos)
       if ((isVerified || RecordBatch.verifyCrc(bytes, pos)) && hasRecordedEpoch(this.#epochs, bytes, pos)) continue
       throw this.#file.damaged(`the batch at position ${position + pos} has an invalid checksum`)
     }
@@ -389,6 +395,7 @@ const readWal = (
     }
     read.bytes += length
     read.hasRecords ||= RecordBatch.recordsCount(view, 0) > 0
+    if (isEmptyBatch(length)) read.hasEmptyBatch = true
     read.nextOffset = index.endOffsetOf(i)
   }
 }
@@ -414,6 +421,7 @@ const readRun = (log: LogView, read: Draft, first: number, endOffset: number, ma
       slices.push(buffer.bytes.subarray(pos, pos + index.length(i)))
       read.bytes += index.length(i)
       read.hasRecords ||= RecordBatch.recordsCount(buffer.bytes, pos) > 0
+      if (isEmptyBatch(index.length(i))) read.hasEmptyBatch = true
     }
     addSlices(read, context.buffers, buffer, slices)
   } finally {

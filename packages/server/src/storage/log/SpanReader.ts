@@ -13,7 +13,7 @@ const HEADERS_BYTES = 8 * 1024
 
 /**
  * Returns what `PartitionStore.read` would return, as a span. Returns undefined if a span is not possible or not
- * worthwhile, or if every read must be verified.
+ * worthwhile, or if every read must be verified. A span has no empty batch, because a consumer gets all of its bytes.
  */
 export const readSpan = (log: LogView, offset: number, endOffset: number, maxBytes: number): Read | undefined => {
   if (log.context.verifiesRecent) return undefined
@@ -34,7 +34,8 @@ const findSpan = (log: LogView, offset: number, endOffset: number, maxBytes: num
   if (file.size - near < SPAN_BYTES_MIN || !file.isVerified(near, near + SPAN_BYTES_MIN)) return undefined
   if (context.disk.sendsFiles?.() !== true) return undefined
   const from = startOf(file, offset)
-  const end = from < 0 ? undefined : endOf(file, Math.min(endOffset, state.endOffset), from + maxBytes)
+  if (from < 0 || file.mayHaveEmptyBatch(from)) return undefined
+  const end = endOf(file, Math.min(endOffset, state.endOffset), from + maxBytes)
   if (end === undefined || end.position - from < SPAN_BYTES_MIN || !file.isVerified(from, end.position))
     return undefined
   file.readEndedAt(end.offset, end.position)
@@ -42,12 +43,12 @@ const findSpan = (log: LogView, offset: number, endOffset: number, maxBytes: num
   return { ...emptyRead(end.offset), bytes, hasRecords: true, span: new FileSpan(file, from, bytes) }
 }
 
-/** Returns the position of the batch that contains `offset`, or -1 if it is not found or has no records. */
+/** Returns the position of the batch that contains `offset`, or -1 if it is not found. */
 const startOf = (file: SegmentFile, offset: number): number => {
   let start = -1
   const visit = (bytes: Uint8Array, pos: number, position: number): boolean => {
     if (RecordBatch.endOffset(bytes, pos) <= offset) return true
-    if (RecordBatch.recordsCount(bytes, pos) > 0) start = position
+    start = position
     return false
   }
   file.scan(file.scanStart(offset), visit, file.size, HEADERS_BYTES)

@@ -1,6 +1,7 @@
 /** Describes the batches that are being added to one segment file: the entry that the file will have, and its index. */
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
+import { isEmptyBatch } from "@chronik-effect/core/record/EmptyBatches.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { IndexPoint, SegmentFile } from "./SegmentFile.ts"
 
@@ -43,6 +44,7 @@ export class SegmentBuilder {
     if (costlyAssertions) assert(RecordBatch.sizeInBytes(bytes, pos) === size, "a file must hold whole batches")
     const timestamp = RecordBatch.maxTimestamp(bytes, pos)
     const lastOffset = RecordBatch.lastOffset(bytes, pos)
+    if (isEmptyBatch(size)) this.file.markEmptyBatch(entry.size)
     // Skip the empty batches that compaction leaves, because they have no timestamp.
     if (entry.firstTimestamp < 0) entry.firstTimestamp = timestamp
     if (timestamp > entry.maxTimestamp) {

@@ -81,6 +81,8 @@ export class SegmentFile {
   /** The byte range whose CRCs have been verified since it was written. */
   #verifiedFrom = 0
   #verifiedTo = 0
+  /** The position of the last empty batch among the bytes that were written or verified, or -1. */
+  #lastEmptyAt = -1
   #index: OffsetIndex | undefined
   #time: TimeIndex | undefined
   /** The bytes of each index that its file has too. */
@@ -195,6 +197,16 @@ export class SegmentFile {
       this.#verifiedFrom = from
       this.#verifiedTo = to
     }
+  }
+
+  /** Whoever marks bytes as written or verified must first report their empty batches. */
+  markEmptyBatch(position: number): void {
+    this.#lastEmptyAt = Math.max(this.#lastEmptyAt, position)
+  }
+
+  /** Returns whether the verified bytes from `position` on may include an empty batch. */
+  mayHaveEmptyBatch(position: number): boolean {
+    return position <= this.#lastEmptyAt
   }
 
   readEndedAt(offset: number, position: number): void {

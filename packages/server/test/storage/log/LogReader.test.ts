@@ -95,6 +95,6 @@ it.live.each([
     expect(warm.cold !== undefined).toBe(flushedTo > 0)
     const read = warm.cold === undefined ? warm : yield* store.readCold(warm.cold)
     for (const lease of read.leases) lease.release()
-    expect(read.nextOffset).toBe(store.logEndOffset)
+    expect(read).toMatchObject({ nextOffset: store.logEndOffset, hasEmptyBatch: true })
   })
 )

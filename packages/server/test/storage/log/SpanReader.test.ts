@@ -1,10 +1,12 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { flushBelow } from "@chronik-effect/server/storage/flush/Portions.ts"
 import { readSpan } from "@chronik-effect/server/storage/log/SpanReader.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import type { Lease } from "../../../src/io/net/Slabs.ts"
-import { appendWaiting, ModelLog, makeBatch, openStream, SETTINGS, start } from "./PartitionStoreWorld.ts"
+import { appendWaiting, ModelLog, makeBatch, openStream, readAll, SETTINGS, start } from "./PartitionStoreWorld.ts"
 
 const filled = Effect.gen(function* () {
   const random = new Prng(1)
@@ -64,5 +66,30 @@ it.live("there is no span for unverified bytes, or for a while after a slow or f
     store.context.handles.get(file.logPath).truncate(1_000)
     expect(() => found.readRemainder(0, [])).toThrow("The file is damaged")
     expect(store.read(0, model.end, 500_000, true).cold).toBeDefined()
+  })
+)
+
+it.live.each(["written", "verified"])("a span has no empty batch, if the bytes were %s by this process", (how) =>
+  Effect.gen(function* () {
+    const disk = { ...new SimulatedDisk(1).service, sendsFiles: () => true, nowMicros: () => 0 }
+    const large = () => makeBatch({ records: 1, bytes: 100_000 })
+    const write = Effect.fnUntraced(function* (batches: ReadonlyArray<Uint8Array>) {
+      const world = yield* start(disk)
+      const store = openStream(world, 1, { ...SETTINGS, segmentBytes: 1_500_000 })
+      for (const batch of batches) yield* appendWaiting(world, store, batch)
+      yield* flushBelow(store, () => store.logEndOffset)
+      return { world, store }
+    })
+    const gapped = [large(), large(), fillerBatch(0, 1, 0), large(), large()]
+    if (how === "verified") yield* (yield* write(gapped)).world.close
+    const { world, store } = yield* write(how === "verified" ? [large()] : [...gapped, large()])
+    yield* Effect.addFinalizer(() => world.close)
+    if (how === "verified") yield* readAll(store, 0, 6, 1_000_000)
+    expect([0, 1, 2, 3].map((offset) => readSpan(store, offset, 5, 1_000_000)?.nextOffset)).toEqual([
+      undefined,
+      undefined,
+      undefined,
+      5
+    ])
   })
 )
