@@ -6,6 +6,7 @@ import { randomUUID } from "node:crypto"
 import { type Admin, type Consumer, Kafka, logLevel, type Producer } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type ClientBroker, clientBroker } from "../support/ClientBroker.ts"
+import { buildGappedTopic, GAPPED_CASE, PROMPT_CLEANER } from "../support/GappedTopic.ts"
 
 let broker: ClientBroker
 let kafka: Kafka
@@ -13,7 +14,7 @@ let admin: Admin
 const open: Array<Consumer | Producer> = []
 
 beforeAll(async () => {
-  broker = await clientBroker({ partitions: 2, config: { "group.initial.rebalance.delay.ms": 0 } })
+  broker = await clientBroker({ partitions: 2, config: { "group.initial.rebalance.delay.ms": 0, ...PROMPT_CLEANER } })
   kafka = new Kafka({ clientId: "kafkajs-transactions", brokers: [...broker.brokers], logLevel: logLevel.NOTHING })
   admin = kafka.admin()
   await admin.connect()
@@ -70,6 +71,11 @@ const committed = async (groupId: string, topic: string, expected: string): Prom
 }
 
 describe("kafkajs in transactions", { timeout: 60_000 }, () => {
+  it(GAPPED_CASE, { timeout: 240_000 }, async () => {
+    const { topic, values } = await buildGappedTopic(broker.bootstrap)
+    expect(await (await reader(topic, false)).has(values.length)).toEqual(values)
+  })
+
   it("commits records and offsets together, and aborts them together", async () => {
     const [topic, groupId] = [await newTopic(), randomUUID()]
     const producer = await teller(`t-${topic}`)

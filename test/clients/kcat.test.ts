@@ -6,11 +6,12 @@ import { randomUUID } from "node:crypto"
 import { once } from "node:events"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type ClientBroker, clientBroker } from "../support/ClientBroker.ts"
+import { buildGappedTopic, GAPPED_CASE, PROMPT_CLEANER } from "../support/GappedTopic.ts"
 
 let broker: ClientBroker
 
 beforeAll(async () => {
-  broker = await clientBroker({ partitions: 3 })
+  broker = await clientBroker({ partitions: 3, config: PROMPT_CLEANER })
 })
 afterAll(() => broker.close())
 
@@ -50,6 +51,11 @@ describe("kcat", { tags: ["kcat"] }, () => {
     )
     const read = (await kcat(["-C", "-t", topic, "-e", "-q", "-X", "check.crcs=true"])).trim().split("\n")
     expect(read.sort()).toEqual([...sent].sort())
+  })
+
+  it(GAPPED_CASE, async () => {
+    const { topic, values } = await buildGappedTopic(broker.bootstrap)
+    expect((await kcat(["-C", "-t", topic, "-e", "-q", "-X", "check.crcs=true"])).trim().split("\n")).toEqual(values)
   })
 
   it("finds offsets by time", async () => {

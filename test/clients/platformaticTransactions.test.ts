@@ -5,6 +5,7 @@ import { randomUUID } from "node:crypto"
 import { Admin, Consumer, type Message, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type ClientBroker, clientBroker } from "../support/ClientBroker.ts"
+import { buildGappedTopic, GAPPED_CASE, PROMPT_CLEANER } from "../support/GappedTopic.ts"
 import { rejectionOf } from "../support/Reasons.ts"
 
 const UNCOMMITTED = 0
@@ -16,7 +17,7 @@ let admin: Admin
 const base = () => ({ clientId: "platformatic-transactions", bootstrapBrokers: [...broker.brokers] })
 
 beforeAll(async () => {
-  broker = await clientBroker({ partitions: 2, config: { "group.initial.rebalance.delay.ms": 0 } })
+  broker = await clientBroker({ partitions: 2, config: { "group.initial.rebalance.delay.ms": 0, ...PROMPT_CLEANER } })
   admin = new Admin(base())
 })
 afterAll(async () => {
@@ -59,6 +60,11 @@ const read = async (topic: string, isolationLevel: number, count: number, groupI
 }
 
 describe("@platformatic/kafka in transactions", { timeout: 60_000 }, () => {
+  it(GAPPED_CASE, { timeout: 240_000 }, async () => {
+    const { topic, values } = await buildGappedTopic(broker.bootstrap)
+    expect((await taken(read(topic, COMMITTED, values.length))).values).toEqual(values)
+  })
+
   it("commits records and offsets together, and aborts them together", async () => {
     const [source, target, groupId] = [await newTopic(), await newTopic(), randomUUID()]
     const plain = new Producer({ ...base(), serializers: stringSerializers })

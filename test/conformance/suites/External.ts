@@ -2,8 +2,9 @@
  * Reads the results of test cases that an external program runs. The program prints one line per case: `ok NAME`, `not
  * ok NAME: reason` or `skip NAME: reason`, followed by a tab and the duration in seconds.
  */
+import { buildGappedTopic, GAPPED_CASE, PROMPT_CLEANER } from "../../support/GappedTopic.ts"
 import { describeFailure, type Finished } from "./Programs.ts"
-import type { Case, Cases, Context, Outcome } from "./Suite.ts"
+import type { BrokerAddress, BrokerOptions, Case, Cases, Context, Outcome } from "./Suite.ts"
 
 /**
  * Returns the program's environment. If CASES is not empty, the program runs only the cases whose name contains one of
@@ -12,6 +13,24 @@ import type { Case, Cases, Context, Outcome } from "./Suite.ts"
 export const caseFilter = ({ only }: Pick<Context, "only">): Readonly<Record<string, string>> => ({
   CASES: only.join("\n")
 })
+
+export const CLIENT_BROKER: BrokerOptions = {
+  partitions: 4,
+  config: { "group.initial.rebalance.delay.ms": "0", ...PROMPT_CLEANER }
+}
+
+/** Returns the environment of a client's program, which has the case of `GappedTopic.ts` if that topic was built. */
+export const clientEnvironment = async (
+  cases: Cases,
+  { bootstrap }: BrokerAddress
+): Promise<Readonly<Record<string, string>>> => {
+  const environment = { ...caseFilter(cases) }
+  await cases.add(`setup for: ${GAPPED_CASE}`, async () => {
+    const { topic, values } = await buildGappedTopic(bootstrap)
+    Object.assign(environment, { GAPPED_CASE, GAPPED_TOPIC: topic, GAPPED_VALUES: values.join("\n") })
+  })
+  return environment
+}
 
 const LINE = /^(ok|not ok|skip) ([^:\t]+)(?:: (.*?))?\t([\d.]+)$/
 const OUTCOMES: Readonly<Record<string, Outcome>> = { ok: "passed", "not ok": "failed", skip: "skipped" }

@@ -4,6 +4,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
+import { PROMPT_CLEANER } from "../../support/GappedTopic.ts"
 import { describeFailure, installed, run } from "./Programs.ts"
 import { type Case, Cases, type Context, type Outcome, type Suite } from "./Suite.ts"
 
@@ -26,8 +27,9 @@ const caseOf = (test: Assertion): Case => ({
 })
 
 const runFiles = (context: Context, files: ReadonlyArray<string>): Promise<ReadonlyArray<Case>> =>
-  context.withBroker({ partitions: 3, config: { "group.initial.rebalance.delay.ms": "0" } }, (broker) =>
-    runWith(context, files, broker.bootstrap)
+  context.withBroker(
+    { partitions: 3, config: { "group.initial.rebalance.delay.ms": "0", ...PROMPT_CLEANER } },
+    (broker) => runWith(context, files, broker.bootstrap)
   )
 
 const runWith = async (context: Context, files: ReadonlyArray<string>, bootstrap: string) => {

@@ -1,8 +1,8 @@
 /**
- * The suites for the Go clients franz-go and sarama. Each is a small program that is built into the cache.
+ * The suites for the Go clients franz-go, sarama and kafka-go. Each is a small program that is built into the cache.
  */
 import { join } from "node:path"
-import { addReported, caseFilter } from "../External.ts"
+import { addReported, CLIENT_BROKER, clientEnvironment } from "../External.ts"
 import { folder, installed, must, run } from "../Programs.ts"
 import { type Case, Cases, type Context, type Suite } from "../Suite.ts"
 
@@ -22,9 +22,9 @@ const prepare = async (context: Context): Promise<string | undefined> => {
 }
 
 const runClient = (context: Context, program: string): Promise<ReadonlyArray<Case>> =>
-  context.withBroker({ partitions: 4, config: { "group.initial.rebalance.delay.ms": "0" } }, async (broker) => {
+  context.withBroker(CLIENT_BROKER, async (broker) => {
     const cases = new Cases(context)
-    const options = { timeoutMs: SECONDS_MAX * 1000, env: caseFilter(context) }
+    const options = { timeoutMs: SECONDS_MAX * 1000, env: await clientEnvironment(cases, broker) }
     addReported(cases, await run(join(binaries(context), program), [broker.bootstrap], options))
     return cases.all
   })
@@ -38,5 +38,6 @@ const suite = (name: string, about: string, program: string): Suite => ({
 
 export const goSuites: ReadonlyArray<Suite> = [
   suite("franz-go", "franz-go 1.22 and its admin client", "franz"),
-  suite("sarama", "sarama 1.63, configured for Kafka 1.0, 2.8 and its newest version", "saramaclient")
+  suite("sarama", "sarama 1.63, configured for Kafka 1.0, 2.8 and its newest version", "saramaclient"),
+  suite("kafka-go", "kafka-go 0.4.51", "kafkago")
 ]

@@ -2,6 +2,7 @@
  * The suites for Apache Kafka's Java clients, which are tested through Kafka's command line tools.
  */
 import { join } from "node:path"
+import { PROMPT_CLEANER } from "../../../support/GappedTopic.ts"
 import { folder } from "../Programs.ts"
 import { type BrokerAddress, type Case, Cases, type Context, type Suite } from "../Suite.ts"
 import { clusterCases } from "./cluster.ts"
@@ -12,6 +13,7 @@ import { jars, type KafkaVersion } from "./Jars.ts"
 import { JavaTools } from "./JavaTools.ts"
 import { nodesCases } from "./nodes.ts"
 import { recordCases } from "./records.ts"
+import { restoredCases } from "./restored.ts"
 import { SECURED, securityCases } from "./security.ts"
 import { segmentCases } from "./segments.ts"
 import { shareCases } from "./share.ts"
@@ -33,6 +35,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   share: shareCases,
   records: recordCases,
   transactions: transactionCases,
+  restored: restoredCases,
   streams: streamsCases,
   connect: connectCases,
   cluster: clusterCases,
@@ -45,7 +48,8 @@ const PARTS: Readonly<Record<string, Part>> = {
 const CONFIGS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   security: SECURED,
   share: { "group.share.min.record.lock.duration.ms": "1000" },
-  segments: { "log.cleaner.backoff.ms": "200" }
+  segments: PROMPT_CLEANER,
+  restored: PROMPT_CLEANER
 }
 
 const runAll = async (context: Context, version: KafkaVersion): Promise<ReadonlyArray<Case>> => {

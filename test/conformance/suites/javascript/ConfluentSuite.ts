@@ -3,7 +3,7 @@
  */
 import { existsSync, writeFileSync } from "node:fs"
 import { basename, join, resolve } from "node:path"
-import { addReported, caseFilter } from "../External.ts"
+import { addReported, CLIENT_BROKER, clientEnvironment } from "../External.ts"
 import { LIBRDKAFKA_VERSION } from "../librdkafka/AllowList.ts"
 import { buildLibrdkafka, installLibrdkafka, PACKAGE } from "../librdkafka/Build.ts"
 import { describeFailure, folder, installed, run } from "../Programs.ts"
@@ -54,10 +54,10 @@ export const confluentSuite: Suite = {
   about: `${PACKAGE} on librdkafka ${LIBRDKAFKA_VERSION}`,
   prepare,
   run: (context) =>
-    context.withBroker({ partitions: 4, config: { "group.initial.rebalance.delay.ms": "0" } }, async (broker) => {
+    context.withBroker(CLIENT_BROKER, async (broker) => {
       const cases = new Cases(context)
       const program = join(import.meta.dirname, "confluent.mjs")
-      const options = { cwd: home(context), timeoutMs: 600_000, env: caseFilter(context) }
+      const options = { cwd: home(context), timeoutMs: 600_000, env: await clientEnvironment(cases, broker) }
       addReported(cases, await run(process.execPath, [program, broker.bootstrap], options))
       return cases.all
     })

@@ -222,6 +222,12 @@ const younger = async () => {
   await Promise.allSettled([old.disconnect(), young.disconnect()])
 }
 
+/** Reads the topic of test/support/GappedTopic.ts. */
+const gapped = async () => {
+  const expected = process.env.GAPPED_VALUES.split("\n")
+  deepEqual(await heard(process.env.GAPPED_TOPIC, expected.length, false), expected)
+}
+
 const CASES = [
   ["round-trips records with none", roundTrip(undefined)],
   ...["gzip", "snappy", "lz4", "zstd"].map((codec) => [`round-trips records with ${codec}`, roundTrip(codec)]),
@@ -232,7 +238,8 @@ const CASES = [
   ["deletes records", records],
   ["produces through the node-rdkafka API", callbacks],
   ["commits records and offsets together, and aborts them together", together],
-  ["is fenced by a newer producer with the same transactional id", younger]
+  ["is fenced by a newer producer with the same transactional id", younger],
+  ...(process.env.GAPPED_CASE ? [[process.env.GAPPED_CASE, gapped]] : [])
 ]
 
 const only = (process.env.CASES ?? "").split("\n")

@@ -3,7 +3,7 @@
  */
 import { existsSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { addReported, caseFilter } from "../External.ts"
+import { addReported, CLIENT_BROKER, clientEnvironment } from "../External.ts"
 import { folder, installed, must, run } from "../Programs.ts"
 import { type Case, Cases, type Context, missingProgram, type Suite } from "../Suite.ts"
 
@@ -81,11 +81,11 @@ export const pythonOf = async (context: Place, environment: string): Promise<str
 }
 
 const runClient = (context: Context, client: Client): Promise<ReadonlyArray<Case>> =>
-  context.withBroker({ partitions: 4, config: { "group.initial.rebalance.delay.ms": "0" } }, async (broker) => {
+  context.withBroker(CLIENT_BROKER, async (broker) => {
     const cases = new Cases(context)
     const python = join(environmentOf(context, client), "bin", "python")
     const program = join(import.meta.dirname, client.program)
-    const options = { timeoutMs: SECONDS_MAX * 1000, env: caseFilter(context) }
+    const options = { timeoutMs: SECONDS_MAX * 1000, env: await clientEnvironment(cases, broker) }
     addReported(cases, await run(python, ["-B", program, broker.bootstrap], options))
     return cases.all
   })

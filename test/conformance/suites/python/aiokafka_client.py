@@ -6,7 +6,7 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 
 from aiokafka_transactions import AioKafka
-from cases import expect, run, topic_name
+from cases import expect, gapped_cases, run, topic_name
 from transactions import transaction_cases
 
 BOOTSTRAP = sys.argv[1]
@@ -85,6 +85,12 @@ async def offsets():
     await consumer.stop()
 
 
+async def gapped(topic, count):
+    options = {"auto_offset_reset": "earliest", "isolation_level": "read_committed"}
+    async with AIOKafkaConsumer(topic, bootstrap_servers=BOOTSTRAP, **options) as consumer:
+        return [(await asyncio.wait_for(consumer.getone(), 30)).value for _ in range(count)]
+
+
 if __name__ == "__main__":
     run(
         [
@@ -94,6 +100,7 @@ if __name__ == "__main__":
             ],
             ("resumes from its group's committed offsets", lambda: asyncio.run(group())),
             ("finds offsets by time", lambda: asyncio.run(offsets())),
+            *gapped_cases(lambda topic, count: asyncio.run(gapped(topic, count))),
             *transaction_cases(AioKafka()),
         ]
     )

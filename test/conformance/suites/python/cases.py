@@ -37,6 +37,16 @@ def wait_for(condition, what, seconds=30):
     raise AssertionError("%s: not within %d s" % (what, seconds))
 
 
+def gapped_cases(read):
+    """Returns the case for the topic of test/support/GappedTopic.ts. `read(topic, count)` returns the committed values."""
+
+    def body():
+        expected = os.environ["GAPPED_VALUES"].encode().splitlines()
+        expect(read(os.environ["GAPPED_TOPIC"], len(expected)), expected, "values")
+
+    return [(os.environ["GAPPED_CASE"], body)] if "GAPPED_CASE" in os.environ else []
+
+
 def run(cases):
     """Runs (name, function) pairs in order: those whose name contains a line of CASES, or all."""
     only = os.environ.get("CASES", "").splitlines()

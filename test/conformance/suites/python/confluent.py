@@ -29,7 +29,7 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
-from cases import expect, run, topic_name, wait_for
+from cases import expect, gapped_cases, run, topic_name, wait_for
 from confluent_share import SHARE_CASES
 from confluent_transactions import Confluent
 from transactions import transaction_cases
@@ -266,6 +266,14 @@ def acls():
     expect_error(KafkaError.SECURITY_DISABLED, lambda: result(admin.create_acls([rule])))
 
 
+def gapped(topic, count):
+    client = consumer("g-" + topic)
+    client.subscribe([topic])
+    values = read(client, count)
+    client.close()
+    return values
+
+
 if __name__ == "__main__":
     run(
         [
@@ -285,6 +293,7 @@ if __name__ == "__main__":
             ("lists offsets and deletes records", offsets_of_partitions),
             ("describes the cluster and elects leaders", cluster),
             ("gets SECURITY_DISABLED without an authorizer", acls),
+            *gapped_cases(gapped),
             *transaction_cases(Confluent()),
             *SHARE_CASES,
         ]

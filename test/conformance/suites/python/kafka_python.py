@@ -2,6 +2,7 @@
 import sys
 import threading
 from importlib.metadata import version
+from itertools import islice
 
 OLD = version("kafka-python").startswith("2.0")
 if OLD:
@@ -16,7 +17,7 @@ from kafka.admin import ConfigResource, ConfigResourceType, NewPartitions, NewTo
 from kafka.errors import TopicAlreadyExistsError, UnknownTopicOrPartitionError
 from kafka.structs import OffsetAndMetadata
 
-from cases import Skip, expect, pause, run, topic_name, wait_for
+from cases import Skip, expect, gapped_cases, pause, run, topic_name, wait_for
 
 BOOTSTRAP = sys.argv[1]
 
@@ -329,6 +330,15 @@ def many_threads():
     reader.close()
 
 
+def gapped(topic, count):
+    # Version 2.0 knows no transactions. It returns aborted records, and markers, whose values start with a zero.
+    client = consumer(topic, consumer_timeout_ms=30000, **({} if OLD else {"isolation_level": "read_committed"}))
+    values = (record.value for record in client if not (OLD and record.value.startswith((b"aborted", b"\0"))))
+    found = list(islice(values, count))
+    client.close()
+    return found
+
+
 def transactions():
     """Only newer versions of kafka-python support transactions."""
     if OLD:
@@ -355,6 +365,7 @@ if __name__ == "__main__":
             ("alters, resets and deletes offsets and records", offsets_of_admin),
             ("describes the cluster", cluster_of_admin),
             ("produces from many threads", many_threads),
+            *gapped_cases(gapped),
             *transactions(),
         ]
     )

@@ -47,6 +47,16 @@ func First(errs ...error) error {
 	return nil
 }
 
+// Gapped returns the case for the topic of test/support/GappedTopic.ts. Its reader returns the committed values.
+// Without that topic, the case has no name, and does not run.
+func Gapped(read func(ctx context.Context, topic string, expected []string) ([]string, error)) Case {
+	return Case{Name: os.Getenv("GAPPED_CASE"), Run: func(ctx context.Context) error {
+		expected := strings.Split(os.Getenv("GAPPED_VALUES"), "\n")
+		values, err := read(ctx, os.Getenv("GAPPED_TOPIC"), expected)
+		return First(err, Expect("values", values, expected))
+	}}
+}
+
 // wanted reports whether a name contains a line of CASES. If CASES is empty, every name matches.
 func wanted(name string) bool {
 	only := os.Getenv("CASES")
@@ -61,7 +71,7 @@ func wanted(name string) bool {
 // Run runs the wanted cases in order.
 func Run(all []Case) {
 	for _, one := range all {
-		if !wanted(one.Name) {
+		if one.Name == "" || !wanted(one.Name) {
 			continue
 		}
 		started := time.Now()

@@ -68,6 +68,17 @@ func read(ctx context.Context, consumer *kgo.Client, count int) ([]*kgo.Record, 
 	return records, nil
 }
 
+func gapped(ctx context.Context, topic string, expected []string) ([]string, error) {
+	consumer := client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer consumer.Close()
+	records, err := read(ctx, consumer, len(expected))
+	var values []string
+	for _, record := range records {
+		values = append(values, string(record.Value))
+	}
+	return values, err
+}
+
 func roundTrip(codec kgo.CompressionCodec) func(context.Context) error {
 	return func(ctx context.Context) error {
 		topic, err := newTopic(ctx, "franz", 1)
@@ -251,6 +262,7 @@ func main() {
 		{Name: "commits records and offsets together, and aborts them together", Run: together},
 		{Name: "shows an open transaction only to read_uncommitted consumers", Run: stillOpen},
 		{Name: "is fenced by a newer producer with the same transactional id", Run: younger},
+		cases.Gapped(gapped),
 		{Name: "share group accepts, releases, rejects and renews", Run: withShareGroup(shareOutcomes)},
 		{Name: "share group splits a batch with a record limit", Run: withShareGroup(shareRecordLimit)},
 		{Name: "share group is described, reset and deleted", Run: withShareGroup(shareAdmin)},

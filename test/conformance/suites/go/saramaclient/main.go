@@ -163,8 +163,33 @@ func group(version sarama.KafkaVersion) func(context.Context) error {
 	}
 }
 
+func gapped(ctx context.Context, topic string, expected []string) ([]string, error) {
+	options := config(sarama.MaxVersion)
+	options.Consumer.IsolationLevel = sarama.ReadCommitted
+	consumer, err := sarama.NewConsumer(brokers, options)
+	if err != nil {
+		return nil, err
+	}
+	defer consumer.Close()
+	partition, err := consumer.ConsumePartition(topic, 0, sarama.OffsetOldest)
+	if err != nil {
+		return nil, err
+	}
+	defer partition.Close()
+	var values []string
+	for len(values) < len(expected) {
+		select {
+		case message := <-partition.Messages():
+			values = append(values, string(message.Value))
+		case <-ctx.Done():
+			return nil, fmt.Errorf("after %d records: %w", len(values), ctx.Err())
+		}
+	}
+	return values, nil
+}
+
 func main() {
-	all := []cases.Case{}
+	all := []cases.Case{cases.Gapped(gapped)}
 	for _, version := range []sarama.KafkaVersion{sarama.V1_0_0_0, sarama.V2_8_0_0, sarama.MaxVersion} {
 		for _, codec := range []sarama.CompressionCodec{sarama.CompressionNone, sarama.CompressionGZIP, sarama.CompressionSnappy, sarama.CompressionLZ4, sarama.CompressionZSTD} {
 			if codec == sarama.CompressionZSTD && !version.IsAtLeast(sarama.V2_1_0_0) {
