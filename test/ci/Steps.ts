@@ -181,7 +181,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   step(
     "clients",
     `${CONFORMANCE} kafkajs,platformatic,kcat,confluent-javascript,kafka-python-2.0,kafka-python-3.0,aiokafka,` +
-      "confluent-kafka,franz-go,sarama,logins",
+      "confluent-kafka,franz-go,sarama,kafka-go,logins",
     ...([...LIBRDKAFKA_PROGRAMS, "kcat", "go"] as const)
   ),
   ...["java-3.9", "java-4.4"].map((suite) => step(suite, `${CONFORMANCE} ${suite}`, "java")),
