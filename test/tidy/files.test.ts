@@ -15,6 +15,7 @@ const OWN_FILES = [
   "cli/process/ParentWatch.ts",
   "platform/files/DirectoryClaim.ts",
   "platform/files/SocketOwner.ts",
+  "platform/runtime/Cgroups.ts",
   "platform/runtime/Host.ts",
   "server/io/net/PortHolder.ts"
 ].map(inSource)

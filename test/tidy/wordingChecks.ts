@@ -31,6 +31,7 @@ export const FOREIGN_TEXT: Exceptions = new Map([
   ["plans/engine/Plan.ts#isReadable", "reads the released encoding of a value in a plan's basis"],
   ["platform/files/SocketOwner.ts#isBoundByOthers", "parses /proc"],
   ["platform/net/NetClient.ts#tlsProblem", "reads OpenSSL's message"],
+  ["platform/runtime/Cgroups.ts#VERSIONS", "parses /sys"],
   ["platform/runtime/Host.ts#openFilesLimit", "parses /proc"],
   ["queue/api/Failures.ts#stackLines", "finds the frames in V8's stack trace"],
   ["testkit/operations/FailedJobs.ts#errorLines", "finds the frames in V8's stack trace"],
