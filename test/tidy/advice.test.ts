@@ -13,8 +13,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
   "packages/cli/src/commands/cluster/ClusterDev.ts: --◇=◇": "An argument of a child process, without a shell",
   'packages/cli/src/commands/mirror/MirrorSelection.ts: --◇ "◇': "It repeats what the user has typed",
   "packages/cli/src/commands/run/ComposeBroker.ts: --override ◇": "It names a place in a Compose file",
-  "packages/cli/src/process/HeapSize.ts: --max-old-space-size=◇",
-  "packages/cli/src/process/HeapSize.ts: --max-semi-space-size=◇",
+  "packages/cli/src/process/HeapSize.ts: --max-old-space-size=◇": "An argument of the process itself, without a shell",
+  "packages/cli/src/process/HeapSize.ts: --max-semi-space-size=◇": "An argument of the process itself, without a shell",
   'packages/cli/src/render/help.ts: "chronik-effect help ◇': "The words are names of commands"
 }
 
