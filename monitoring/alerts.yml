@@ -468,6 +468,15 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition former-directory-needed
           description: Partitions are offline, because their last copy may be in a data directory that the node used before. Start the node on its previous directory, or give up the records with "chronik-effect cluster reset-partition".
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="heap-full"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: heap-full
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition heap-full
+          description: The node's heap is nearly full, so it rejects new groups, members, topics and other entries, and some fetches wait for their deadline. Stop the application that keeps adding something, and delete what is unused. Or give the node more memory. The condition clears once a garbage collection finds room.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="internal-log-unreadable"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:

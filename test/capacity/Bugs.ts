@@ -237,17 +237,32 @@ export const repeat = async (
   label: string,
   bug: Bug,
   { first = 0, end = Number.POSITIVE_INFINITY } = {}
-): Promise<{ readonly accepted: number; readonly rejection: Outcome | undefined }> => {
-  let [next, accepted, rejections] = [first, 0, 0]
+): Promise<{ readonly accepted: number; readonly names: Array<string>; readonly rejection: Outcome | undefined }> => {
+  let [next, rejections] = [first, 0]
+  const names: Array<string> = []
   let rejection: Outcome | undefined
   const send = async (): Promise<void> => {
     while (rejections < REJECTIONS_MAX && next < end) {
-      const outcome = await withRetries(bug, nodes, nameOf(label, next++))
+      const name = nameOf(label, next++)
+      const outcome = await withRetries(bug, nodes, name)
       rejections = outcome.errorCode === ErrorCode.NONE ? 0 : rejections + 1
-      if (outcome.errorCode === ErrorCode.NONE) accepted++
+      if (outcome.errorCode === ErrorCode.NONE) names.push(name)
       else rejection = outcome
     }
   }
   await Promise.all(range(SENDERS).map(send))
-  return { accepted, rejection }
+  return { accepted: names.length, names, rejection }
+}
+
+/** Uses each of the entries, and returns the rejections. */
+export const useAll = async (nodes: SmallNodes, use: Bug, names: ReadonlyArray<string>): Promise<Array<Outcome>> => {
+  const [left, rejections] = [names.values(), [] as Array<Outcome>]
+  const send = async (): Promise<void> => {
+    for (const name of left) {
+      const outcome = await withRetries(use, nodes, name)
+      if (outcome.errorCode !== ErrorCode.NONE) rejections.push(outcome)
+    }
+  }
+  await Promise.all(range(SENDERS).map(send))
+  return rejections
 }

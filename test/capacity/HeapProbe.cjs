@@ -13,3 +13,11 @@ if (isMainThread) {
     console.error(`live heap ${heap} external ${external}.`)
   })
 }
+
+// Plants a kind of state that no estimate knows: each group of the bug "uncounted" holds 100 kB more.
+const { set } = Map.prototype
+Map.prototype.set = function (key, value) {
+  if (value?.offsets !== undefined && typeof key === "string" && key.startsWith("bug-uncounted"))
+    value.ballast = Array.from({ length: 10 }, () => new Array(1_250).fill(0.5))
+  return set.call(this, key, value)
+}

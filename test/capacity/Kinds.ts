@@ -10,6 +10,8 @@ export interface Row {
   readonly label: string
   readonly what: string
   readonly bug: Bug
+  /** What clients do with an entry after the node is full. It must succeed. */
+  readonly use?: Bug
   /** The number of entries from which the size of one is measured. */
   readonly sample: number
   /** The multiple of its present size that an entry is charged, if it can grow without asking. */
@@ -49,8 +51,16 @@ const SHORT_EXPIRATION = [
   "transaction.remove.expired.transaction.cleanup.interval.ms=1000"
 ].flatMap((setting) => ["--set", setting])
 
-const thrice = (partitions: number): Bug =>
-  Bugs.inTurn(...[1, 2, 3].map((committedOffset) => Bugs.commit(partitions, { committedOffset })))
+/** A consumer comes back to its group, and commits further offsets twice. */
+const resumed = (partitions: number, metadata = ""): Bug =>
+  Bugs.inTurn(
+    Bugs.joinClassic(true),
+    ...[1, 2].map((committedOffset) => Bugs.commit(partitions, { committedOffset, metadata }))
+  )
+
+const LONG_METADATA = "m".repeat(4_000)
+/** A group counts with one member, which these groups lack. */
+const WITHOUT_MEMBER = 1.5
 
 const written = (partitions: number): Bug => Bugs.inTurn(Bugs.createTopic(partitions), Bugs.write(partitions))
 
@@ -61,24 +71,34 @@ export const KINDS: Readonly<Record<StateKind, Kind>> = {
   groups: {
     ...BY_PREFIX,
     rows: [
-      { label: "offsets", what: "a group with 50 offsets", bug: Bugs.commit(PARTITIONS), sample: 1_000 },
-      { label: "offset", what: "a group with one offset", bug: Bugs.commit(1), sample: 3_000 },
       {
-        label: "moves",
-        what: "a group that has committed 50 offsets three times",
-        bug: thrice(PARTITIONS),
-        sample: 500
+        label: "offsets",
+        what: "a group with 50 offsets",
+        bug: Bugs.commit(PARTITIONS),
+        use: resumed(PARTITIONS),
+        sample: 1_000
+      },
+      {
+        label: "offset",
+        what: "a group with one offset",
+        bug: Bugs.commit(1),
+        use: resumed(1),
+        sample: 3_000,
+        reserve: WITHOUT_MEMBER
       },
       {
         label: "metadata",
         what: "a group with 50 offsets and 4,000 characters of metadata each",
-        bug: Bugs.commit(PARTITIONS, { metadata: "m".repeat(4_000) }),
+        bug: Bugs.commit(PARTITIONS, { metadata: LONG_METADATA }),
+        use: resumed(PARTITIONS, LONG_METADATA),
         sample: 200
       },
       {
         label: "classic",
         what: "a classic group that its member has left",
         bug: Bugs.joinClassic(true),
+        use: Bugs.joinClassic(false),
+        reserve: WITHOUT_MEMBER,
         sample: 2_000
       },
       {
@@ -105,7 +125,15 @@ export const KINDS: Readonly<Record<StateKind, Kind>> = {
   },
   share_groups: {
     ...BY_PREFIX,
-    rows: [{ label: "share", what: "a share group on one partition", bug: Bugs.resetShare, sample: 3_000 }]
+    rows: [
+      {
+        label: "share",
+        what: "a share group on one partition",
+        bug: Bugs.resetShare,
+        sample: 3_000,
+        reserve: WITHOUT_MEMBER
+      }
+    ]
   },
   share_partitions: {
     ...BY_PREFIX,
@@ -131,6 +159,7 @@ export const KINDS: Readonly<Record<StateKind, Kind>> = {
         label: "empty",
         what: "an empty topic with 50 partitions",
         bug: Bugs.createTopic(PARTITIONS),
+        use: Bugs.write(PARTITIONS),
         sample: 60,
         reserve: 2
       },

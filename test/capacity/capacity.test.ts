@@ -40,12 +40,13 @@ const start = async (count: 1 | 3): Promise<SmallNodes> => {
   return nodes
 }
 
-const fill = async (nodes: SmallNodes, { kind, label, bug }: Row): Promise<void> => {
-  const { rejection } = await repeat(nodes, label, bug, { first: 1_000_000 })
+const fill = async (nodes: SmallNodes, { kind, label, bug, use }: Row): Promise<void> => {
+  const { names, rejection } = await repeat(nodes, label, bug, { first: 1_000_000 })
   expect(rejection?.errorCode).toBe(kind.startsWith("schema") ? Code.NOT_PERMITTED : ErrorCode.POLICY_VIOLATION)
   const naming = /the limit "memory" of .* is full.*stored\.state\.max\.bytes/
   if (rejection?.errorMessage !== undefined) expect(rejection.errorMessage).toMatch(naming)
   await untilSuccess(async () => expect(nodes.running.map(({ output }) => output).join("\n")).toMatch(naming))
+  if (use !== undefined) expect(await Bugs.useAll(nodes, use, names)).toEqual([])
 }
 
 /** Scrapes each node beside `doctor`, once it has loaded its groups. */

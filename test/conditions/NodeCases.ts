@@ -1,4 +1,5 @@
 /** The cases of `core/conditions/NodeConditions.ts`. */
+
 import { once } from "node:events"
 import fs, {
   chmodSync,
@@ -22,6 +23,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { AcknowledgeType } from "@chronik-effect/core/share/Acknowledgements.ts"
+import { collectGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import { Addresses, type ClientSocket, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { supervise } from "@chronik-effect/server/actor/Supervisor.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
@@ -381,6 +383,19 @@ export const NODE_CASES: Cases<NodeReason> = {
     await expect.poll(() => fibers.conditions()).toMatchObject([reason])
     expect(fibers.conditions(monotonicMicros() + 15 * 60e6)).toEqual([])
     return { reason, remedy: () => site.restart() }
+  },
+  "heap-full": async (site) => {
+    vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=16")
+    site.cleanup.defer(() => void vi.unstubAllEnvs())
+    await site.start()
+    collectGarbage()
+    return {
+      reason: { bytesMax: 16 * MIB },
+      remedy: () => {
+        vi.unstubAllEnvs()
+        return site.restart()
+      }
+    }
   },
   "memory-low": async (site) => {
     const limit = vi.spyOn(process, "constrainedMemory").mockReturnValue(256 * MIB)

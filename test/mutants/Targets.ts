@@ -253,12 +253,12 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   },
   memory: {
     sources: [
-      "packages/core/src/{memory/{MemoryAccount,RecentAdders},metadata/{Footprint,MetadataMemory},group/GroupMemory}.ts",
-      "packages/server/src/{coordinator/ShardMemory,metadata/ProposalRoom}.ts"
+      "packages/core/src/{memory/{MemoryAccount,DisplayCache,RecentAdders},metadata/{Footprint,MetadataMemory},group/GroupMemory}.ts",
+      "packages/server/src/metadata/ProposalRoom.ts"
     ],
     tests: [
       "packages/core/test/{memory/*,metadata/{Footprint,MetadataMemory},group/GroupMemory}.test.ts",
-      "packages/server/test/{coordinator/ShardMemory,metadata/ProposalRoom}.test.ts",
+      "packages/server/test/{coordinator/ShardLoads,metadata/ProposalRoom}.test.ts",
       "test/simulation/server/storedState.test.ts"
     ]
   },

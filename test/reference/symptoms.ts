@@ -90,6 +90,7 @@ export const SYMPTOMS: ReadonlyArray<Symptom> = [
       "peer-unreachable": "[The peer port](listeners.md#the-peer-port)",
       "peer-rejected": "[Between nodes](security.md#between-nodes)",
       "apply-failing": "[Apply a file when a broker starts](apply.md#when-a-broker-starts)",
+      "heap-full": "[Stored state](reference/limits.md#stored-state)",
       "memory-low": SIZING,
       "voters-changing": "[Add a node](operations.md#add-a-node)",
       "controller-failed": "[A failed controller](reference/recovery.md#a-failed-controller)"

@@ -28,7 +28,6 @@ const REFERENCES: Readonly<Record<string, string>> = {
   RetryMsMax: "per fiber: the limit of one call's retries",
   SharedSurvey: "per fiber: the survey that the plans of one call share",
   SkippedTime: "setting: no time is skipped, except by the test kit's clock",
-  StoredState: "setting: no limit on stored state, for a component that is built without a node",
   Tuning: "setting: the archive's sizes, which tests reduce",
   WarnCaller: "per fiber: the response of the current admin call"
 }

@@ -5,6 +5,7 @@ import { makeWallClock, WallClock } from "@chronik-effect/server/actor/WallClock
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { LogLevels, make as makeLogLevels } from "@chronik-effect/server/config/LogLevels.ts"
 import { TransactionPeers } from "@chronik-effect/server/coordinator/TransactionPeers.ts"
+import { StoredState } from "@chronik-effect/server/memory/StoredState.ts"
 import { layerNoFailovers } from "@chronik-effect/server/metadata/ClientView.ts"
 import { ControllerRequests } from "@chronik-effect/server/metadata/ControllerRequests.ts"
 import { CurrentAuthenticator } from "@chronik-effect/server/network/Authenticator.ts"
@@ -24,6 +25,7 @@ export const layerAmbient = Layer.mergeAll(
   ClusterPeers.layerStandalone,
   ControllerRequests.layerStandalone,
   CurrentAuthenticator.layerOff,
+  StoredState.layerUnlimited,
   TransactionPeers.layerStandalone,
   WallClock.layerMemory,
   layerNoFailovers,

@@ -21,6 +21,7 @@ import type { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupC
 import type { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { Disk, type FileIdentity } from "@chronik-effect/server/io/disk/Disk.ts"
 import type { Platform } from "@chronik-effect/server/Layers.ts"
+import type { StoredState } from "@chronik-effect/server/memory/StoredState.ts"
 import type { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import type { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
@@ -85,6 +86,7 @@ export type Services =
   | WallClock
   | KafkaListener
   | ShareGroups
+  | StoredState
   | Upgrade
   | GroupCoordinator
   | TransactionCoordinator

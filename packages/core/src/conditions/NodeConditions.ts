@@ -72,6 +72,7 @@ export type NodeReason =
       | { readonly by: "file-system"; readonly directory: string }
       | { readonly by: "runtime" }
     ))
+  | { readonly _tag: "heap-full"; readonly bytes: number; readonly bytesMax: number }
   | { readonly _tag: "memory-low"; readonly bytes: number; readonly bytesMin: number }
   | { readonly _tag: "fiber-restarting"; readonly fiber: string; readonly part: string; readonly restarts: number }
 
@@ -294,6 +295,18 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
       `The fiber "${printable(fiber)}" has failed and been restarted ${restarts} times.`,
     advice: [`"chronik-effect fibers" and the node's log show the cause.`],
     alerts: ["ChronikFibersRestart"]
+  },
+  "heap-full": {
+    severity: "warning",
+    summary:
+      "The node's heap is nearly full, so it rejects new groups, members, topics and other entries, and some fetches wait for their deadline.",
+    remedy:
+      "Stop the application that keeps adding something, and delete what is unused. Or give the node more memory. The condition clears once a garbage collection finds room.",
+    observation: ({ bytes, bytesMax }) =>
+      `This node's heap still holds ${Math.floor(bytes / MIB)} of ${Math.floor(bytesMax / MIB)} MiB after a garbage collection, so the node rejects new entries.`,
+    advice: [
+      "Stop the application that keeps adding something, and delete what is unused. Or give the node more memory."
+    ]
   },
   "memory-low": {
     severity: "warning",

@@ -24,7 +24,7 @@ import {
   sweepAtOnce,
   type Ticket
 } from "../coordinator/Decision.ts"
-import { type Problem, type Room, UNLIMITED_ROOM } from "../memory/MemoryAccount.ts"
+import type { Problem, Room } from "../memory/MemoryAccount.ts"
 import type { BytesByKind } from "../memory/StateKinds.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type ExpiryTime, plainTime } from "../model/Expiry.ts"
@@ -79,7 +79,7 @@ import type { ShareGroup } from "./share/ShareGroup.ts"
 import { expireSessions } from "./share/ShareMembership.ts"
 import { ShareTable } from "./share/ShareTable.ts"
 import { removeDeletedTopics } from "./share/StoredState.ts"
-import { type ConsumerEnvironment, defaultConsumerEnvironment } from "./state/ConsumerEnvironment.ts"
+import type { ConsumerEnvironment } from "./state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./state/ConsumerGroup.ts"
 import type { Group, GroupEntry } from "./state/GroupTable.ts"
 import { offsetBytes } from "./state/OffsetTable.ts"
@@ -105,23 +105,20 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   readonly #creating = new Set<string>()
   readonly #memory: GroupMemory
   readonly shares: ShareTable
-  readonly tenures = new Tenures()
+  readonly tenures: Tenures
   /** The environment, exposed for the read operations in `GroupViews.ts`. */
   readonly environment: ConsumerEnvironment
 
-  constructor(
-    config: GroupConfig,
-    environment: ConsumerEnvironment = defaultConsumerEnvironment,
-    room: Room = UNLIMITED_ROOM
-  ) {
+  constructor(config: GroupConfig, environment: ConsumerEnvironment, room: Room) {
     this.#config = config
     this.#context = { config, timers: this.#timers }
-    this.#consumers = new ConsumerGroups(environment, this.#context)
+    this.#consumers = new ConsumerGroups(environment, this.#context, room)
     this.#groups = this.#consumers.table.entries
     this.environment = environment
     const isOtherGroup = (groupId: string): boolean => this.#groups.has(groupId) || this.#creating.has(groupId)
     this.shares = new ShareTable(environment, this.#consumers.context.journal, isOtherGroup, room)
-    this.#memory = new GroupMemory(room, (groupId) => this.#anyGroup(groupId), this.tenures)
+    this.tenures = new Tenures(room)
+    this.#memory = new GroupMemory(room, (groupId) => this.#anyGroup(groupId))
   }
 
   /** All classic and consumer groups, in creation order. */
@@ -403,7 +400,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
 
   #consumerHeartbeat(builder: GroupDecisionBuilder, ticket: Ticket, command: ConsumerHeartbeatCommand): void {
     const joins = command.memberEpoch === JOIN_EPOCH
-    const problem = joins ? this.#memory.admitMember(command.groupId, command) : undefined
+    const problem = joins ? this.#memory.admitMember(command.groupId, command, this.environment.topics()) : undefined
     if (problem === undefined) this.#consumers.heartbeat(builder, ticket, command)
     else builder.respond(ticket, consumerHeartbeatError(...problem))
   }

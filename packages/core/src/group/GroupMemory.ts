@@ -4,26 +4,25 @@
  *
  * Offsets and delivery states are counted as they change. Everything else in a group is counted again after its
  * membership has changed, so a commit, an acknowledgement or a heartbeat that changes nothing costs no recount.
+ *
+ * A group counts with at least one ordinary member, so that member can always return. Anything beyond it is growth.
  */
 import { assert, costlyAssertions } from "../base/Assert.ts"
 import { claimOfNewId, type Problem, type Room } from "../memory/MemoryAccount.ts"
 import { textBytes } from "../memory/StateKinds.ts"
 import type { ClassicGroup } from "./classic/ClassicGroup.ts"
 import type { JoinProtocol } from "./model/ConsumerRecord.ts"
-import { emptyGroupBytes } from "./model/GroupConfig.ts"
+import { emptyGroupBytes, ORDINARY_MEMBER_BYTES } from "./model/GroupConfig.ts"
 import type { ShareGroup } from "./share/ShareGroup.ts"
+import type { TopicsView } from "./state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./state/ConsumerGroup.ts"
-import type { Tenures } from "./state/Tenures.ts"
 
 const MEMBER_BYTES = 900
 const PENDING_MEMBER_BYTES = 300
 const NAME_BYTES = 40
-const TENURE_BYTES = 190
-/** A partition's tenure, and its place in the assignments. */
-const ASSIGNED_BYTES = 260
-const DEPARTED_GROUP_BYTES = 600
-/** A group whose members take less than this may always gain one, so that an application can always restart. */
-const SMALL_GROUP_BYTES = 1024 * 1024
+/** A partition's place in the assignments of a consumer group, and in those of a share group. */
+const ASSIGNED_BYTES = 80
+const SHARED_BYTES = 10
 
 /** The fields of a member or of a request to join, under any protocol, whose size a client chooses. */
 interface MemberFields {
@@ -58,30 +57,38 @@ function memberBytes(member: MemberFields): number {
 
 type AnyGroup = ClassicGroup | ConsumerGroup | ShareGroup
 
-function groupBytes(group: AnyGroup, tenures: Tenures): number {
-  let bytes = emptyGroupBytes(group.groupId)
+/** Returns what the members take, with their assignments. */
+function membersBytes(group: AnyGroup): number {
+  let bytes = 0
   for (const member of group.members.values()) bytes += memberBytes(member)
-  if (group.type === "classic") bytes += textBytes(group.protocolType) + group.pendingJoins.size * PENDING_MEMBER_BYTES
-  if (group.type === "consumer") for (const { topics } of group.regexes.values()) bytes += namesBytes(topics)
-  // The tenures of a group without members are counted together.
-  if (group.members.size === 0) return bytes
-  for (const partitions of tenures.of(group.groupId)?.values() ?? []) bytes += partitions.size * ASSIGNED_BYTES
+  if (group.type === "classic")
+    return bytes + textBytes(group.protocolType) + group.pendingJoins.size * PENDING_MEMBER_BYTES
+  if (group.type === "share") {
+    for (const { topicPartitions } of group.targets.values())
+      for (const { partitions } of topicPartitions) bytes += partitions.length * SHARED_BYTES
+    return bytes
+  }
+  for (const { topics } of group.regexes.values()) bytes += namesBytes(topics)
+  for (const target of group.targets.values())
+    for (const { length } of target.values()) bytes += length * ASSIGNED_BYTES
   return bytes
 }
+
+const excessOf = (membersBytes: number): number => Math.max(0, membersBytes - ORDINARY_MEMBER_BYTES)
+
+const groupBytes = (group: AnyGroup): number => emptyGroupBytes(group.groupId) + excessOf(membersBytes(group))
 
 export class GroupMemory {
   readonly room: Room
   readonly #find: (groupId: string) => AnyGroup | undefined
-  readonly #tenures: Tenures
   readonly #counted = { groups: new Map<string, number>(), share_groups: new Map<string, number>() }
   /** Invariant: each is the sum of its map in `#counted`. */
   readonly #sums = { groups: 0, share_groups: 0 }
   readonly #changed = new Set<string>()
 
-  constructor(room: Room, find: (groupId: string) => AnyGroup | undefined, tenures: Tenures) {
+  constructor(room: Room, find: (groupId: string) => AnyGroup | undefined) {
     this.room = room
     this.#find = find
-    this.#tenures = tenures
   }
 
   /** Notes that a group was created or removed, or that its members may have changed. */
@@ -89,39 +96,43 @@ export class GroupMemory {
     this.#changed.add(groupId)
   }
 
-  /** Admits a new classic or consumer group, with the bytes of its first member or offsets. */
+  /** Admits a new classic or consumer group, with the bytes that its first member or offsets add. */
   admitGroup(groupId: string, bytes: number): Problem | undefined {
     return this.room.admit("groups", emptyGroupBytes(groupId) + bytes, claimOfNewId(groupId))
   }
 
-  /** Admits a new member of a classic or consumer group, and the group if the member creates it. */
-  admitMember(groupId: string, member: MemberFields): Problem | undefined {
-    const bytes = memberBytes(member)
-    if (this.#find(groupId) === undefined) return this.admitGroup(groupId, bytes)
-    const isSmall = (this.#counted.groups.get(groupId) ?? 0) < SMALL_GROUP_BYTES
-    return isSmall ? undefined : this.room.admit("groups", bytes, "growth")
+  /**
+   * Admits a new member of a classic or consumer group, and the group if the member creates it. With `topics`, a first
+   * member also counts with the partitions that it will get.
+   */
+  admitMember(groupId: string, member: MemberFields, topics?: TopicsView): Problem | undefined {
+    const group = this.#find(groupId)
+    const isFirst = !group?.members.size
+    const subscribed = isFirst ? (member.subscribedTopicNames ?? []) : []
+    const partitions = subscribed.reduce((sum, name) => sum + (topics?.topic(name)?.partitions ?? 0), 0)
+    const bytes = memberBytes(member) + partitions * ASSIGNED_BYTES
+    if (group === undefined) return this.admitGroup(groupId, excessOf(bytes))
+    return this.room.admit("groups", isFirst ? excessOf(bytes) : bytes, "growth")
   }
 
   /** Returns the bytes of the groups, without their offsets and delivery states. */
   measure(): { readonly groups: number; readonly share_groups: number } {
     for (const groupId of this.#changed) {
       const group = this.#find(groupId)
-      const bytes = group === undefined ? 0 : groupBytes(group, this.#tenures)
+      const bytes = group === undefined ? 0 : groupBytes(group)
       this.#count("groups", groupId, group?.type === "share" ? 0 : bytes)
       this.#count("share_groups", groupId, group?.type === "share" ? bytes : 0)
     }
     if (this.#changed.size > 0) this.#changed.clear()
     if (costlyAssertions) this.#assertCurrent()
-    const { groups, partitions } = this.#tenures.departedCounts
-    const departedBytes = groups * DEPARTED_GROUP_BYTES + partitions * TENURE_BYTES
-    return { groups: this.#sums.groups + departedBytes, share_groups: this.#sums.share_groups }
+    return { ...this.#sums }
   }
 
   /** Checks the first group of each kind. */
   #assertCurrent(): void {
     for (const [[groupId, bytes] = ["", 0]] of [this.#counted.groups, this.#counted.share_groups]) {
       const group = bytes === 0 ? undefined : this.#find(groupId)
-      assert(bytes === (group ? groupBytes(group, this.#tenures) : 0), "every change of a group must be counted")
+      assert(bytes === (group ? groupBytes(group) : 0), "every change of a group must be counted")
     }
   }
 

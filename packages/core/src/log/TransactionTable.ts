@@ -10,7 +10,7 @@
  * An aborted transaction is kept as long as its records exist. Consumers need the list because committed and aborted
  * records are interleaved.
  *
- * The table uses about 100 bytes of memory per open transaction, and 32 per aborted transaction.
+ * The table uses about 100 bytes of memory per open or aborted transaction.
  */
 import { assert, costlyAssertions } from "../base/Assert.ts"
 import { readInt32, readInt64, writeInt32, writeInt64 } from "../base/Bytes.ts"

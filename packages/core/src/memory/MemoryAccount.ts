@@ -10,8 +10,12 @@
  * - The **growth** of something that exists, such as a group's first offset in a partition, must fit below the ceiling,
  *   which is higher. An established application therefore keeps working beside one that has filled the account.
  *
- * **Failover.** In a cluster, the limit leaves room for as much coordinator state as the node has of its own. The shards
- * of a failed node use up that room first.
+ * An entry counts at its size in use from its admission on, and what only serves a display is in the `DisplayCache`.
+ *
+ * **Failover.** In a cluster, both the limit and the ceiling leave room for as much coordinator state as the node has of
+ * its own. The shards of a failed node use up that room first.
+ *
+ * **Backstop.** The sizes are estimates. While the measured heap is full, nothing fits.
  *
  * **Loading.** The size of a shard is unknown until it has loaded. Meanwhile the account admits only a small allowance.
  */
@@ -19,6 +23,7 @@ import { assert, unreachable } from "../base/Assert.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { hasRole } from "../model/TopicRoles.ts"
 import { sizeText } from "../text/Units.ts"
+import { type Cached, DisplayCache } from "./DisplayCache.ts"
 import { type Caller, RecentAdders } from "./RecentAdders.ts"
 import { type BytesByKind, KIND_NAMES, STATE_KINDS, type StateKind } from "./StateKinds.ts"
 
@@ -52,14 +57,20 @@ export type Problem = readonly [errorCode: ErrorCode, message: string]
 export interface Room {
   /** Holds the bytes until the holder's own measure includes them, or returns why the request must be rejected. */
   readonly admit: (kind: StateKind, bytes: number, claim: Claim) => Problem | undefined
+  /** See `DisplayCache.keep`. */
+  readonly keep: (state: Cached, bytes: number, nowMs: number) => boolean
 }
 
-export const UNLIMITED_ROOM: Room = { admit: () => undefined }
+/** For a state machine that a test runs without a node. */
+export const UNLIMITED_ROOM: Room = { admit: () => undefined, keep: () => true }
 
 export interface AccountOptions {
   readonly limitBytes: number
   /** The heap that stored state can take before the node is in danger. The ceiling is never lower. */
   readonly usableBytes?: number
+  /** The size of the `DisplayCache`. Default: 0. */
+  readonly cacheBytes?: number
+  readonly isHeapFull?: (() => boolean) | undefined
   readonly onRejected?: (kind: StateKind, caller: Caller | undefined) => void
 }
 
@@ -80,19 +91,23 @@ export class Ledger implements Room {
   caller: Caller | undefined
   /** Admitted bytes that `measure` does not include yet. */
   heldBytes = 0
-  readonly measure: () => BytesByKind
+  /** The holder sets it. */
+  measure: () => BytesByKind = () => ({})
   readonly tenancy: () => Tenancy
-  readonly #account: MemoryAccount
+  readonly account: MemoryAccount
 
-  constructor(account: MemoryAccount, measure: () => BytesByKind, tenancy: () => Tenancy) {
-    this.#account = account
-    this.measure = measure
+  constructor(account: MemoryAccount, tenancy: () => Tenancy) {
+    this.account = account
     this.tenancy = tenancy
+  }
+
+  keep(state: Cached, bytes: number, nowMs: number): boolean {
+    return this.account.cache.keep(this, state, bytes, nowMs)
   }
 
   admit(kind: StateKind, bytes: number, claim: Claim): Problem | undefined {
     if (bytes <= 0) return undefined
-    const account = this.#account
+    const { account } = this
     const verdict = account.judge(bytes, claim, this.tenancy())
     switch (verdict) {
       case "fits":
@@ -124,6 +139,7 @@ const chargeOf = ({ fixed, own, inherited }: Totals): number => fixed + own + Ma
 export class MemoryAccount {
   readonly limitBytes: number
   readonly adders: RecentAdders
+  readonly cache: DisplayCache
   /** Each coordinator counts the partitions that this node leads, and that are empty or have their state in the account. */
   readonly shardCounters = new Set<() => number>()
   readonly #options: AccountOptions
@@ -137,12 +153,13 @@ export class MemoryAccount {
     assert(options.limitBytes > 0, "the limit on stored state must be positive")
     this.limitBytes = options.limitBytes
     this.adders = new RecentAdders(options.limitBytes)
+    this.cache = new DisplayCache(options.cacheBytes ?? 0)
     this.#options = options
   }
 
   /** Adds a holder that is loading until `loaded` or `close` is called. */
-  open(measure: () => BytesByKind, tenancy: () => Tenancy = () => "fixed"): Ledger {
-    const ledger = new Ledger(this, measure, tenancy)
+  open(tenancy: () => Tenancy = () => "fixed"): Ledger {
+    const ledger = new Ledger(this, tenancy)
     this.#ledgers.set(ledger, 0)
     this.#loading.add(ledger)
     return ledger
@@ -162,6 +179,16 @@ export class MemoryAccount {
   close(ledger: Ledger): void {
     this.loaded(ledger)
     this.#ledgers.delete(ledger)
+    this.cache.forget(ledger)
+  }
+
+  get isHeapFull(): boolean {
+    return this.#options.isHeapFull?.() === true
+  }
+
+  /** What entries may still take. It is negative above the limit. */
+  get freeBytes(): number {
+    return Math.min(this.limitBytes - this.chargedBytes, this.isHeapFull ? 0 : Number.POSITIVE_INFINITY)
   }
 
   /** What may be added while the size of some state is unknown. */
@@ -189,6 +216,7 @@ export class MemoryAccount {
 
   /** Decides whether more bytes fit. It changes nothing. */
   judge(bytes: number, claim: Claim, tenancy: Tenancy): Verdict {
+    if (this.isHeapFull && bytes > 0) return "full"
     const totals = this.#totals()
     totals[tenancy] += bytes
     const isLoading = this.#loading.size > 0
@@ -196,7 +224,7 @@ export class MemoryAccount {
       if (chargeOf(totals) > this.limitBytes) return "full"
       return isLoading && this.#admittedWhileLoading + bytes > this.allowanceBytes ? "loading" : "fits"
     }
-    if (totals.fixed + totals.own + totals.inherited <= this.#ceilingBytes) return "fits"
+    if (chargeOf(totals) <= this.#ceilingBytes) return "fits"
     // The ceiling rises once the load has ended.
     return isLoading ? "loading" : "full"
   }
@@ -211,9 +239,10 @@ export class MemoryAccount {
 
   /** State that has been loaded fits in the heap, whatever the estimate says, so its applications may go on. */
   get #ceilingBytes(): number {
-    const loadedBytes = [...this.#ledgers.values()].reduce((sum, bytes) => sum + bytes, 0)
+    const loaded = { fixed: 0, own: 0, inherited: 0 }
+    for (const [ledger, bytes] of this.#ledgers) loaded[ledger.tenancy()] += bytes
     const usableBytes = this.#options.usableBytes ?? 0
-    return Math.max(this.limitBytes * CEILING_FACTOR, usableBytes, loadedBytes * (1 + ALLOWANCE_SHARE))
+    return Math.max(this.limitBytes * CEILING_FACTOR, usableBytes, chargeOf(loaded) * (1 + ALLOWANCE_SHARE))
   }
 
   #totals(): Totals {

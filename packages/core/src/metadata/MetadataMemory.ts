@@ -85,7 +85,6 @@ export function additionOf(image: MetadataImage, command: Command): Addition | u
 }
 
 export class MetadataMemory {
-  readonly ledger: Ledger
   readonly #account: MemoryAccount
   readonly #nodeId: number
   /** A cluster node that has fallen behind holds the leader's snapshot beside its own image. */
@@ -97,19 +96,19 @@ export class MetadataMemory {
   /** The bytes admitted since the reports last covered every shard. */
   #admittedInDoubt = 0
 
-  constructor(account: MemoryAccount, nodeId: number, image: MetadataImage, hasPeers = false) {
-    this.#account = account
+  constructor(ledger: Ledger, nodeId: number, image: MetadataImage, hasPeers = false) {
+    this.#account = ledger.account
     this.#images = hasPeers ? 2 : 1
     this.#nodeId = nodeId
     this.#footprint = footprintOf(image)
-    this.ledger = account.open(() => this.#footprint.byKindOn(nodeId, this.#images))
-    account.loaded(this.ledger)
+    ledger.measure = () => this.#footprint.byKindOn(nodeId, this.#images)
+    ledger.account.loaded(ledger)
   }
 
   get report(): Required<RoomReport> {
-    const { limitBytes, chargedBytes, shardCounters } = this.#account
+    const { freeBytes, shardCounters } = this.#account
     return {
-      metadataBytesMax: limitBytes - chargedBytes + this.#footprint.bytesOn(this.#nodeId, this.#images),
+      metadataBytesMax: freeBytes + this.#footprint.bytesOn(this.#nodeId, this.#images),
       countedShards: [...shardCounters].reduce((sum, count) => sum + count(), 0)
     }
   }

@@ -26,7 +26,7 @@ import {
   sweepAtOnce,
   type Ticket
 } from "../coordinator/Decision.ts"
-import { claimOfNewId, type Room, UNLIMITED_ROOM } from "../memory/MemoryAccount.ts"
+import { claimOfNewId, type Room } from "../memory/MemoryAccount.ts"
 import { type BytesByKind, textBytes } from "../memory/StateKinds.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type ExpiryTime, mayExpire } from "../model/Expiry.ts"
@@ -117,7 +117,7 @@ export class TransactionMachine
   /** Invariant: the sum of `idBytes` over `#entries`. */
   #bytes = 0
 
-  constructor(config: TransactionConfig, takeProducerId: TakeProducerId, room: Room = UNLIMITED_ROOM) {
+  constructor(config: TransactionConfig, takeProducerId: TakeProducerId, room: Room) {
     this.#room = room
     this.#config = config
     this.#takeProducerId = takeProducerId

@@ -1,9 +1,12 @@
 /** What the group state machine asks the account for, and what it measures. */
+
 import { expect, test } from "vitest"
 import { ZERO_UUID } from "../../src/base/Uuid.ts"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
+import { groupStanding } from "../../src/group/GroupStandings.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
 import { defaultConsumerEnvironment } from "../../src/group/state/ConsumerEnvironment.ts"
+import { DisplayCache } from "../../src/memory/DisplayCache.ts"
 import type { Claim } from "../../src/memory/MemoryAccount.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { anonymous } from "../../src/security/Principal.ts"
@@ -20,10 +23,16 @@ class Coordinator {
   readonly machine = new GroupMachine(
     { ...defaultGroupConfig, initialRebalanceDelayMs: 0 },
     { ...defaultConsumerEnvironment, topics: () => this.topics },
-    { admit: (_, bytes, claim) => (bytes > 0 && this.full.includes(claim) ? [POLICY_VIOLATION, "Full."] : undefined) }
+    {
+      admit: (_, bytes, claim) => (bytes > 0 && this.full.includes(claim) ? [POLICY_VIOLATION, "Full."] : undefined),
+      keep: (state, bytes, nowMs) => this.cache.keep(this, state, bytes, nowMs)
+    }
   )
+  readonly cache: DisplayCache
+  nowMs = 1_000
 
-  constructor() {
+  constructor(cacheBytes = 1e6) {
+    this.cache = new DisplayCache(cacheBytes)
     this.topics.set("t", 4)
     this.topics.set("u", 4)
   }
@@ -34,8 +43,8 @@ class Coordinator {
 
   /** Returns the error code, or undefined if the request waits. */
   ask(command: object): number | undefined {
-    const decision = this.machine.decide(1, command as GroupCommand, momentAt(1_000))
-    for (const record of decision.records) this.machine.replay(record, momentAt(1_000))
+    const decision = this.machine.decide(1, command as GroupCommand, momentAt(this.nowMs))
+    for (const record of decision.records) this.machine.replay(record, momentAt(this.nowMs))
     this.machine.measure()
     const result = decision.responses.find(({ ticket }) => ticket === 1)?.response as GroupResult & {
       errorCode?: number
@@ -124,11 +133,62 @@ test("at the ceiling, a commit can replace an offset, but can neither add one no
   expect(coordinator.ask(commit("g", { partition: 2 }))).toBe(NONE)
 })
 
-test("at the ceiling, only a group whose members take over 1 MiB gains no member", () => {
+test.for([
+  ["a classic", join("g"), join("g")],
+  ["a consumer", beat("ConsumerHeartbeat", "g"), { ...beat("ConsumerHeartbeat", "g"), memberId: "n" }]
+] as const)(
+  "at the ceiling, %s group can get one ordinary member, which takes no further room",
+  ([, first, second]) => {
+    const coordinator = new Coordinator()
+    coordinator.ask(commit("g"))
+    const { bytes } = coordinator
+    coordinator.full = ["entry", "growth"]
+    expect(coordinator.ask(join("g", 2_000))).toBe(POLICY_VIOLATION)
+    expect([coordinator.ask(first), coordinator.bytes, coordinator.ask(second)]).toEqual([
+      NONE,
+      bytes,
+      POLICY_VIOLATION
+    ])
+  }
+)
+
+test("at the ceiling, a share group gains no second member, and a consumer group no large assignment", () => {
   const coordinator = new Coordinator()
-  coordinator.ask(join("g", 600_000))
+  coordinator.topics.set("wide", 200)
+  coordinator.ask(commit("g"))
+  coordinator.ask(beat("ShareHeartbeat", "s"))
   coordinator.full = ["entry", "growth"]
-  expect([coordinator.ask(join("g", 600_000)), coordinator.ask(join("g"))]).toEqual([undefined, POLICY_VIOLATION])
+  expect(coordinator.ask({ ...beat("ShareHeartbeat", "s"), memberId: "n" })).toBe(POLICY_VIOLATION)
+  expect(coordinator.ask(beat("ConsumerHeartbeat", "g", 0, ["wide"]))).toBe(POLICY_VIOLATION)
+  coordinator.full = []
+  const { bytes } = coordinator
+  expect(coordinator.ask(beat("ConsumerHeartbeat", "g", 0, ["wide"]))).toBe(NONE)
+  expect(coordinator.bytes - bytes).toBeGreaterThan(15_000)
+})
+
+test.for([0, 1e6])("with a cache of %d bytes, a repeated commit is no progress", (cacheBytes) => {
+  const coordinator = new Coordinator(cacheBytes)
+  for (const [nowMs, offset] of [1, 2, 2, 2].entries())
+    Object.assign(coordinator, { nowMs }).ask(commit("g", { offset }))
+  const [{ moves, committedAtMs } = {}] = groupStanding(coordinator.machine, "g")!.standings
+  expect([moves?.lastMs, moves?.secondMs, committedAtMs]).toEqual(
+    [1, cacheBytes === 0 ? undefined : 0, 3].map((ms) => (ms === undefined ? ms : momentAt(ms).stampMs))
+  )
+})
+
+test("a busy group takes the cache of an idle one, whose offsets and members stay", () => {
+  const coordinator = new Coordinator(2_000)
+  const standingOf = (groupId: string) => groupStanding(coordinator.machine, groupId)!.standings[0]!
+  for (const offset of [1, 2]) coordinator.ask(commit("idle", { offset }))
+  coordinator.ask(beat("ConsumerHeartbeat", "idle"))
+  expect(standingOf("idle")).toMatchObject({ tenure: { memberId: "m" }, moves: { secondMs: expect.any(Number) } })
+  coordinator.ask(beat("ConsumerHeartbeat", "early"))
+  expect(standingOf("early")).toMatchObject({ hasMember: true, tenure: undefined })
+  coordinator.nowMs += 600_000
+  coordinator.ask(beat("ConsumerHeartbeat", "late"))
+  expect(standingOf("late").tenure).toMatchObject({ memberId: "m" })
+  expect(standingOf("idle")).toMatchObject({ committed: 2, hasMember: true, tenure: undefined })
+  expect(standingOf("idle").moves?.secondMs).toBeUndefined()
 })
 
 test("at the limit, a share group can use a further topic, but not at the ceiling", () => {
@@ -140,7 +200,7 @@ test("at the limit, a share group can use a further topic, but not at the ceilin
   expect(coordinator.ask(beat("ShareHeartbeat", "g", 0, ["t", "u"]))).toBe(NONE)
 })
 
-test("moves, pending offsets, ids and members are counted, and deleting the groups frees all of it", () => {
+test("pending offsets, ids and members are counted, later commits add nothing, and deleting the groups frees all of it", () => {
   const coordinator = new Coordinator()
   const growthBy = (command: object): number => {
     const before = coordinator.bytes
@@ -149,7 +209,7 @@ test("moves, pending offsets, ids and members are counted, and deleting the grou
   }
   const long = "g".repeat(1_001)
   expect(growthBy(commit(long)) - growthBy(commit("g"))).toBe(1_000)
-  expect(growthBy(commit("g", { offset: 2 }))).toBeGreaterThan(100)
+  expect(growthBy(commit("g", { offset: 2 }))).toBe(0)
   expect(growthBy(commit("g", { offset: 3 }))).toBe(0)
   const pending = growthBy(commit("g", { offset: 4, producer: PRODUCER }))
   expect(pending).toBeGreaterThan(100)
@@ -160,9 +220,12 @@ test("moves, pending offsets, ids and members are counted, and deleting the grou
     ["ShareHeartbeat", "s"]
   ] as const) {
     expect(growthBy(beat(tag, groupId))).toBeGreaterThan(4_000)
-    expect(growthBy({ ...beat(tag, groupId, -1, null), topicPartitions: null })).toBeLessThan(0)
+    const second = { ...beat(tag, groupId), memberId: "n" }
+    expect(growthBy(second)).toBeGreaterThan(0)
+    expect(growthBy({ ...second, memberEpoch: -1, subscribedTopicNames: null, topicPartitions: null })).toBeLessThan(0)
+    expect(growthBy({ ...beat(tag, groupId, -1, null), topicPartitions: null })).toBe(0)
   }
   coordinator.full = ["entry", "growth"]
   for (const groupId of [long, "g", "c", "s"]) expect(coordinator.ask({ _tag: "DeleteGroup", groupId })).toBe(NONE)
-  expect(coordinator.bytes).toBe(0)
+  expect([coordinator.bytes, coordinator.cache.bytes]).toEqual([0, 0])
 })

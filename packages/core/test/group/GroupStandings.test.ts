@@ -4,6 +4,7 @@ import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import { groupStanding, StandingSlice, surveyOrder } from "../../src/group/GroupStandings.ts"
 import type { GroupCommand } from "../../src/group/model/Commands.ts"
 import { defaultConsumerEnvironment } from "../../src/group/state/ConsumerEnvironment.ts"
+import { UNLIMITED_ROOM } from "../../src/memory/MemoryAccount.ts"
 import type { Moment } from "../../src/model/Moment.ts"
 import { anonymous } from "../../src/security/Principal.ts"
 import { encodeDeliveryState, stateStartingAt } from "../../src/share/DeliveryState.ts"
@@ -16,7 +17,11 @@ const MEMBER = { groupId: "g", memberId: "m", rackId: null, clientId: "c", clien
 /** A coordinator with the topics t and u. Each step takes a second. */
 class Coordinator {
   readonly topics = new FakeTopics()
-  readonly machine = new GroupMachine(defaultGroupConfig, { ...defaultConsumerEnvironment, topics: () => this.topics })
+  readonly machine = new GroupMachine(
+    defaultGroupConfig,
+    { ...defaultConsumerEnvironment, topics: () => this.topics },
+    UNLIMITED_ROOM
+  )
   #nowMs = 0
 
   constructor() {

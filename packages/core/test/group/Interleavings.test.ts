@@ -10,6 +10,8 @@ import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
 import type { GroupRecord } from "../../src/group/model/GroupRecord.ts"
+import { defaultConsumerEnvironment } from "../../src/group/state/ConsumerEnvironment.ts"
+import { UNLIMITED_ROOM } from "../../src/memory/MemoryAccount.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { momentAt } from "../model/Moments.ts"
 import { defaultGroupConfig } from "./DefaultConfig.ts"
@@ -51,7 +53,11 @@ class GroupModel {
   #generation = 0
 
   constructor(delayMs: number) {
-    this.machine = new GroupMachine({ ...defaultGroupConfig, initialRebalanceDelayMs: delayMs, membersMax: 5 })
+    this.machine = new GroupMachine(
+      { ...defaultGroupConfig, initialRebalanceDelayMs: delayMs, membersMax: 5 },
+      defaultConsumerEnvironment,
+      UNLIMITED_ROOM
+    )
     this.clients = Array.from({ length: CLIENTS }, (_, i) => ({
       name: `c${i}`,
       instance: i >= 4 ? `i${i}` : null,
@@ -275,7 +281,7 @@ test("the log matches the state machine's memory", async () => {
       const world = new GroupModel(0)
       for (const one of steps) world.step({ ...one, log: "commit" })
       const group = world.machine.classicGroup("g")
-      const loaded = new GroupMachine(defaultGroupConfig)
+      const loaded = new GroupMachine(defaultGroupConfig, defaultConsumerEnvironment, UNLIMITED_ROOM)
       for (const record of world.log) loaded.load(record)
       const again = loaded.classicGroup("g")
       if (group?.state !== "Stable" && group?.state !== "Empty") return

@@ -12,6 +12,8 @@ import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
 import type { GroupRecord } from "../../src/group/model/GroupRecord.ts"
+import { defaultConsumerEnvironment } from "../../src/group/state/ConsumerEnvironment.ts"
+import { UNLIMITED_ROOM } from "../../src/memory/MemoryAccount.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { momentAt } from "../model/Moments.ts"
 import { defaultGroupConfig } from "./DefaultConfig.ts"
@@ -69,7 +71,7 @@ class CrashingCoordinator {
 
   constructor(delayMs: number) {
     this.#config = { ...defaultGroupConfig, initialRebalanceDelayMs: delayMs }
-    this.machine = new GroupMachine(this.#config)
+    this.machine = new GroupMachine(this.#config, defaultConsumerEnvironment, UNLIMITED_ROOM)
     this.clients = Array.from({ length: CLIENTS }, (_, i) => ({
       name: `c${i}`,
       instance: i >= 4 ? `i${i}` : null,
@@ -122,7 +124,7 @@ class CrashingCoordinator {
     this.#held = []
     for (const { client } of this.#asked.values()) client.ticket = -1
     this.#asked.clear()
-    this.machine = new GroupMachine(this.#config)
+    this.machine = new GroupMachine(this.#config, defaultConsumerEnvironment, UNLIMITED_ROOM)
     for (const record of this.#log) this.machine.load(record)
     this.#take(this.machine.loaded(momentAt(this.now)))
     const offset = this.machine.groups.get("g")?.offsets.get("t", 0)?.offset ?? -1

@@ -6,11 +6,14 @@
  * `tick` advances time. Records are committed after each command, unless `hold` defers them until `commit` or `fail
  * CODE`.
  */
+
 import { atOnce } from "../../src/base/Work.ts"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import { describeGroup, fetchOffsets, listGroups } from "../../src/group/GroupViews.ts"
 import type { GroupCommand, GroupResult, JoinCommand } from "../../src/group/model/Commands.ts"
 import type { GroupConfig } from "../../src/group/model/GroupConfig.ts"
+import { defaultConsumerEnvironment } from "../../src/group/state/ConsumerEnvironment.ts"
+import { UNLIMITED_ROOM } from "../../src/memory/MemoryAccount.ts"
 import { ErrorCode, errorName } from "../../src/model/ErrorCode.ts"
 import { defaultGroupConfig } from "./DefaultConfig.ts"
 import { MachineDriver } from "./MachineDriver.ts"
@@ -41,7 +44,7 @@ export class Scenario {
   config: GroupConfig = { ...defaultGroupConfig, initialRebalanceDelayMs: 0 }
   readonly #clients = new Map<string, Client>()
   readonly #driver = new MachineDriver(
-    () => new GroupMachine(this.config),
+    () => new GroupMachine(this.config, defaultConsumerEnvironment, UNLIMITED_ROOM),
     (name, response) => this.#learn(this.#client(name), response)
   )
   #uuid = 0
@@ -129,7 +132,7 @@ export class Scenario {
       offsetsRetentionMs: value("retention", this.config.offsetsRetentionMs),
       offsetMetadataBytesMax: value("metadata", this.config.offsetMetadataBytesMax)
     }
-    this.#driver.machine = new GroupMachine(this.config)
+    this.#driver.machine = new GroupMachine(this.config, defaultConsumerEnvironment, UNLIMITED_ROOM)
   }
 
   #client(name: string): Client {

@@ -7,10 +7,8 @@ import { anonymous, userPrincipal } from "../../src/security/Principal.ts"
 
 const holding = (account: MemoryAccount, groups: number, tenancy: Tenancy = "fixed") => {
   const bytes = { groups: 0 }
-  const ledger = account.open(
-    () => bytes,
-    () => tenancy
-  )
+  const ledger = account.open(() => tenancy)
+  ledger.measure = () => bytes
   account.loaded(ledger)
   bytes.groups = groups
   return Object.assign(ledger, { bytes })
@@ -64,17 +62,53 @@ test.for([
   expect([account.chargedBytes, account.chargedByKind().groups]).toEqual([charged, charged])
 })
 
-test("an own shard's entry needs room twice, and its growth once", () => {
+test("an own shard's entry needs room twice, and so does its growth", () => {
   const account = accountOf()
   expect([500, 501].map((bytes) => account.judge(bytes, "entry", "own"))).toEqual(["fits", "full"])
-  expect(account.judge(1_250, "growth", "own")).toBe("fits")
+  expect([625, 626].map((bytes) => account.judge(bytes, "growth", "own"))).toEqual(["fits", "full"])
+})
+
+test("own shards that were loaded above the ceiling can still grow a little", () => {
+  const account = accountOf()
+  const large = Object.assign(
+    account.open(() => "own"),
+    { measure: () => ({ groups: 5_000 }) }
+  )
+  account.loaded(large)
+  expect([100, 101].map((bytes) => account.judge(bytes, "growth", "own"))).toEqual(["fits", "full"])
+})
+
+test("while the heap is full, nothing fits, and the node reports no room", () => {
+  let isFull = true
+  const account = accountOf({ isHeapFull: () => isFull })
+  const state = () => [account.judge(1, "entry", "fixed"), account.judge(1, "growth", "fixed"), account.freeBytes]
+  expect(state()).toEqual(["full", "full", 0])
+  expect(account.judge(0, "growth", "fixed")).toBe("fits")
+  isFull = false
+  expect(state()).toEqual(["fits", "fits", 1_000])
+})
+
+test("a full cache drops only idle state, and a closed ledger leaves nothing in it", () => {
+  const account = accountOf({ cacheBytes: 100 })
+  const [first, second] = [account.open(), account.open()]
+  const dropped: Array<string> = []
+  const [a, b, c] = ["a", "b", "c"].map((name) => ({ drop: () => void dropped.push(name) }))
+  expect([first.keep(a!, 50, 0), first.keep(b!, 50, 1), second.keep(c!, 1, 599_999)]).toEqual([true, true, false])
+  // State that cannot grow keeps its place, and counts as used.
+  expect([first.keep(a!, 51, 600_000), account.cache.bytes, dropped]).toEqual([false, 100, []])
+  expect([second.keep(c!, 101, 600_001), dropped]).toEqual([false, []])
+  expect([second.keep(c!, 30, 600_001), dropped]).toEqual([true, ["b"]])
+  account.close(first)
+  expect([account.cache.bytes, dropped]).toEqual([30, ["b"]])
+  second.keep(c!, 0, 0)
+  expect(account.cache.bytes).toBe(0)
 })
 
 test("while a shard loads, only an allowance is admitted, and the next load has a new one", () => {
   const account = accountOf()
   const serving = holding(account, 0)
   for (const end of ["loaded", "close"] as const) {
-    const [slow, quick] = [account.open(() => ({})), account.open(() => ({}))]
+    const [slow, quick] = [account.open(), account.open()]
     account.loaded(quick)
     expect(serving.admit("groups", 20, "entry")).toBeUndefined()
     expect(serving.admit("groups", 1, "entry")?.[0]).toBe(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
@@ -86,7 +120,8 @@ test("while a shard loads, only an allowance is admitted, and the next load has 
 test("state that was loaded above the ceiling can still grow a little, and further loads add nothing to that", () => {
   const account = accountOf()
   const bytes = { groups: 5_000 }
-  const large = account.open(() => bytes)
+  const large = account.open()
+  large.measure = () => bytes
   expect(account.judge(1, "growth", "fixed")).toBe("loading")
   account.loaded(large)
   expect([account.judge(1, "entry", "fixed"), account.judge(100, "growth", "fixed")]).toEqual(["full", "fits"])

@@ -54,8 +54,9 @@ test("a replica takes more with each peer, and other nodes hold only the partiti
 test("a cluster node leaves room for a second image, but not for second replicas", () => {
   const image = replayAll([register(1), password(1), create("t", [1])])
   const [alone, withPeers] = [false, true].map((hasPeers) => {
-    const account = new MemoryAccount({ limitBytes: 100_000 })
-    return new MetadataMemory(account, 1, image, hasPeers).ledger.measure()
+    const ledger = new MemoryAccount({ limitBytes: 100_000 }).open()
+    new MetadataMemory(ledger, 1, image, hasPeers)
+    return ledger.measure()
   })
   expect(withPeers!.users).toBe(2 * alone!.users!)
   expect(withPeers!.partitions! - alone!.partitions!).toBe(3_102)
@@ -63,7 +64,7 @@ test("a cluster node leaves room for a second image, but not for second replicas
 
 test("another node's lack of room stops an entry, but neither growth nor anything after that node's failure", () => {
   const image = replayAll([register(1), register(2), fence(2, false)])
-  const memory = new MetadataMemory(new MemoryAccount({ limitBytes: 100_000 }), 1, image)
+  const memory = new MetadataMemory(new MemoryAccount({ limitBytes: 100_000 }).open(), 1, image)
   const problemOf = (command: Command, on = image) => memory.problem(on, additionOf(on, command)!)?.message
   memory.reported(image, 2, { metadataBytesMax: 1_000 })
   expect(problemOf(create("t"))).toContain('the limit "memory" of node 2 is full')
@@ -93,14 +94,14 @@ test.for([
   ["none of its live replicas can lead", -1, [1, 2, 3], undefined, false]
 ] as const)("whether a large addition waits for a shard if %s", ([, leader, live, report, waits]) => {
   const image = withShard(leader, live)
-  const memory = new MetadataMemory(new MemoryAccount({ limitBytes: 100_000 }), 1, image)
+  const memory = new MetadataMemory(new MemoryAccount({ limitBytes: 100_000 }).open(), 1, image)
   if (report !== undefined) memory.reported(image, 2, report)
   expect(memory.problem(image, additionOf(image, create("t"))!)).toBe(waits ? STILL_LOADING : undefined)
 })
 
 test("small additions share one allowance while a shard is in no report, and the next time has a new one", () => {
   const image = withShard(2, [1, 2, 3])
-  const memory = new MetadataMemory(new MemoryAccount({ limitBytes: 1_000_000 }), 1, image)
+  const memory = new MetadataMemory(new MemoryAccount({ limitBytes: 1_000_000 }).open(), 1, image)
   const addition = additionOf(image, create("t"))!
   for (let round = 0; round < 2; round++) {
     memory.reported(image, 2, { countedShards: 0 })

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest"
+import { UNLIMITED_ROOM } from "../../src/memory/MemoryAccount.ts"
 import type { TransactionCommand } from "../../src/transaction/Commands.ts"
 import { TransactionMachine } from "../../src/transaction/TransactionMachine.ts"
 import { momentAt } from "../model/Moments.ts"
@@ -7,7 +8,7 @@ const EXPIRATION_MS = 1_000
 
 it("a transactional id does not expire during a transaction, or while its record is being written", () => {
   const config = { timeoutMsMax: () => 60_000, expirationMs: () => EXPIRATION_MS, cleanupIntervalMs: () => 1 }
-  const machine = new TransactionMachine(config, () => 7)
+  const machine = new TransactionMachine(config, () => 7, UNLIMITED_ROOM)
   const initialize = (transactionalId: string) =>
     ({ _tag: "Initialize", transactionalId, timeoutMs: 60_000, expected: undefined }) as const
   const partitions = new Map([["t", [0]]])
@@ -26,7 +27,7 @@ it("a transactional id does not expire during a transaction, or while its record
 
 it("time that is in doubt does not count toward the age of a transactional id", () => {
   const config = { timeoutMsMax: () => 60_000, expirationMs: () => EXPIRATION_MS, cleanupIntervalMs: () => 1 }
-  const machine = new TransactionMachine(config, () => 7)
+  const machine = new TransactionMachine(config, () => 7, UNLIMITED_ROOM)
   const command = { _tag: "Initialize", transactionalId: "idle", timeoutMs: 60_000, expected: undefined } as const
   for (const record of machine.decide(1, command, momentAt(0)).records) machine.replay(record, momentAt(0))
   const expiredAt = (now: number) =>

@@ -7,6 +7,7 @@
 import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
+import { UNLIMITED_ROOM } from "../../src/memory/MemoryAccount.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import type { TransactionCommand, TransactionResult } from "../../src/transaction/Commands.ts"
 import { hasPartition, partitionSet } from "../../src/transaction/PartitionSet.ts"
@@ -73,7 +74,7 @@ class TransactionModel {
 
   #make(): TransactionMachine {
     const config = { timeoutMsMax: () => TIMEOUT_MS, expirationMs: () => EXPIRATION_MS, cleanupIntervalMs: () => 1 }
-    return new TransactionMachine(config, () => this.#nextProducerId++)
+    return new TransactionMachine(config, () => this.#nextProducerId++, UNLIMITED_ROOM)
   }
 
   take({ action, producer, passMs, log }: Step): void {

@@ -4,6 +4,7 @@
  */
 
 import { describe, expect, test } from "vitest"
+import { UNLIMITED_ROOM } from "../../src/memory/MemoryAccount.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { partitionSet } from "../../src/transaction/PartitionSet.ts"
 import {
@@ -207,7 +208,7 @@ describe("AddPartitionsToTxn", () => {
 
 test("an overdue transaction can commit until the next clean-up", () => {
   const config = { timeoutMsMax: () => 60_000, expirationMs: () => 1e9, cleanupIntervalMs: () => 10_000 }
-  const machine = new TransactionMachine(config, takeProducerId)
+  const machine = new TransactionMachine(config, takeProducerId, UNLIMITED_ROOM)
   machine.load({ transactionalId: "t", value: { ...open(2), startedAt: 12_000, timeoutMs: 100 } })
   machine.loaded(momentAt(12_000))
   expect(machine.tick(momentAt(19_999)).records).toEqual([])
@@ -222,7 +223,7 @@ describe("a coordinator that takes over", () => {
     ["old only by a time that is in doubt", 1_000, 970, 70]
   ])("sets the timer of a transaction whose start is %s", (_, ageMs, doubtedMs, leftMs) => {
     const config = { timeoutMsMax: () => 60_000, expirationMs: () => 1e9, cleanupIntervalMs: () => 1 }
-    const machine = new TransactionMachine(config, takeProducerId)
+    const machine = new TransactionMachine(config, takeProducerId, UNLIMITED_ROOM)
     machine.load({ transactionalId: "t", value: { ...open(2), startedAt: 1e12, timeoutMs: 100 } })
     machine.loaded({ ...momentAt(500, 1e12 + ageMs), expiry: { nowMs: 1e12 + ageMs, doubtedMs: () => doubtedMs } })
     expect(machine.nextDeadline()).toBe(500 + leftMs)
@@ -231,7 +232,8 @@ describe("a coordinator that takes over", () => {
   test("waits no longer than the timeout for a transaction that began by a clock ahead of its own", () => {
     const machine = new TransactionMachine(
       { timeoutMsMax: () => 60_000, expirationMs: () => 1e9, cleanupIntervalMs: () => 1 },
-      takeProducerId
+      takeProducerId,
+      UNLIMITED_ROOM
     )
     const value = { ...open(2), startedAt: 5_000_000 }
     machine.load({ transactionalId: "t", value })

@@ -9,7 +9,8 @@ const { NONE, POLICY_VIOLATION } = ErrorCode
 
 it("at the limit, only known ids and those of a queue start, until an id expires", () => {
   const account = new MemoryAccount({ limitBytes: 500, usableBytes: 10_000 })
-  const ledger = account.open(() => machine.measure())
+  const ledger = account.open()
+  ledger.measure = () => machine.measure()
   const config = { timeoutMsMax: () => 60_000, expirationMs: () => 1_000, cleanupIntervalMs: () => 1 }
   const machine: TransactionMachine = new TransactionMachine(config, () => 7, ledger)
   account.loaded(ledger)

@@ -75,9 +75,24 @@ export const countDropped = (bytes: number): void => {
   droppedBytes += bytes
   if (droppedBytes < MEMORY.httpResponseBytes / 2) return
   droppedBytes = 0
+  collectGarbage()
+}
+
+/** Runs a full collection. */
+export const collectGarbage = (): void => {
   collect ??= exposeCollector()
   collect()
   liveBytes = usedBytes()
+}
+
+/** Returns the size of the old generation's objects, which are live right after a full collection, and of their pages. */
+export const oldGeneration = (): { readonly objectBytes: number; readonly pageBytes: number } => {
+  const spaces = process.getBuiltinModule("node:v8").getHeapSpaceStatistics()
+  const old = spaces.filter(({ space_name }) => !space_name.startsWith("new_"))
+  return {
+    objectBytes: old.reduce((sum, space) => sum + space.space_used_size, 0),
+    pageBytes: old.reduce((sum, space) => sum + space.space_size, 0)
+  }
 }
 
 const usedBytes = (): number => {

@@ -42,8 +42,10 @@ export const divideMemory = (totalBytes: number) => {
     responseBytes: scaled(256 * MIB),
     /** The responses of one event-loop tick above which pipelined requests take turns. */
     tickResponseBytes: isPlenty ? Number.POSITIVE_INFINITY : share(1024),
-    /** The partitions in all fetch sessions. Each takes up to 450 bytes, also in a session that was abandoned. */
-    fetchTargets: share(4 * KIB, 262_144),
+    /** The partitions that are kept for fetches: in sessions, for connections, and while a fetch waits. */
+    fetchTargets: share(8 * KIB, 262_144),
+    /** The requests of the fetches that wait beyond that. */
+    parkedFetchBytes: share(16, 256 * MIB),
     /** Records of share groups that wait for a commit, and the same again for those read ahead from disk. */
     shareBytes: isPlenty ? share(16) : share(32),
 
@@ -97,19 +99,26 @@ const RUNTIME_HEAP_BYTES = 48 * MIB
 /** What a cluster node needs in addition, mostly for the results of the last 65,536 forwarded metadata commands. */
 const CLUSTER_HEAP_BYTES = 32 * MIB
 
-/**
- * Returns the heap that stored state can take, and the limit for new entries below it (`core/memory/MemoryAccount`). A
- * heap that is larger than the memory does not help.
- */
-export const storedStateBudget = (
-  totalBytes: number,
-  heapBytes: number,
-  hasPeers: boolean
-): { readonly usableBytes: number; readonly limitBytes: number } => {
+const FETCH_TARGET_BYTES = 450
+const CACHE_SHARE = 1 / 32
+
+export interface HeapBudgets {
+  /** A heap that is larger than the memory does not help. */
+  readonly reachableBytes: number
+  /** For state that only serves a display. */
+  readonly cacheBytes: number
+  /** What stored state can take, and the limit for new entries below it (`core/memory/MemoryAccount`). */
+  readonly usableBytes: number
+  readonly limitBytes: number
+}
+
+export const divideHeap = (totalBytes: number, heapBytes: number, hasPeers: boolean): HeapBudgets => {
   const reachableBytes = Math.min(heapBytes, 0.75 * totalBytes)
-  const otherBytes = RUNTIME_HEAP_BYTES + (hasPeers ? CLUSTER_HEAP_BYTES : 0)
+  const cacheBytes = Math.floor(CACHE_SHARE * reachableBytes)
+  const fetchBytes = divideMemory(totalBytes).fetchTargets * FETCH_TARGET_BYTES
+  const otherBytes = RUNTIME_HEAP_BYTES + (hasPeers ? CLUSTER_HEAP_BYTES : 0) + fetchBytes + cacheBytes
   const usableBytes = Math.max(reachableBytes - otherBytes, reachableBytes / 2)
-  return { usableBytes, limitBytes: Math.floor(0.8 * usableBytes) }
+  return { reachableBytes, cacheBytes, usableBytes, limitBytes: Math.floor(0.8 * usableBytes) }
 }
 
 export type MemoryBudgets = ReturnType<typeof divideMemory>

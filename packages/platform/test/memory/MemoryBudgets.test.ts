@@ -24,6 +24,6 @@ it.each([64, 256])("leaves room for the largest batch with %d MiB", (mib) => {
   expect(budgets.replicationBytes).toBeGreaterThan(16 * MIB)
 })
 
-it("limits the partitions in fetch sessions by memory", () => {
-  expect([256, 1024, 4096].map((mib) => divideMemory(mib * MIB).fetchTargets)).toEqual([65_536, 262_144, 262_144])
+it("limits the partitions of fetches by memory", () => {
+  expect([256, 1024, 4096].map((mib) => divideMemory(mib * MIB).fetchTargets)).toEqual([32_768, 131_072, 262_144])
 })

@@ -55,8 +55,8 @@ export interface Behavior<Message, Signal = never> {
    * which halves their clock reads.
    */
   readonly relaysSignals?: boolean
-  /** Runs on the fiber before the first message, and again after each restart. */
-  readonly start?: Effect.Effect<unknown>
+  /** Runs on the fiber before the first message, and again after each restart. Its scope closes at a defect or a stop. */
+  readonly start?: Effect.Effect<unknown, never, Scope.Scope>
   /**
    * Handles a message. To postpone the message, returns an effect: the fiber waits for the effect, and then passes the
    * same message again.
@@ -299,9 +299,7 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
 
   #run(mailbox: Queue.Queue<Envelope<Message> | undefined>): Effect.Effect<void, unknown> {
     const park = Queue.peek(mailbox)
-    return Effect.gen({ self: this }, function* (this: Actor<Message, Signal>) {
-      const { start } = this.behavior
-      if (start !== undefined && this.#isHealthy) yield* this.#guarded(start)
+    const rounds = Effect.gen({ self: this }, function* (this: Actor<Message, Signal>) {
       while (this.#defect === undefined) {
         if (this.#isStopped) return
         // A signal that ends the fiber's wait resumes the fiber at once, in the middle of that signal.
@@ -326,9 +324,13 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
       this.#roundEffect = undefined
       yield* Effect.failCause(cause)
     })
+    const { start } = this.behavior
+    if (start === undefined) return rounds
+    const starting = Effect.suspend(() => (this.#isHealthy ? this.#guarded(start) : Effect.void))
+    return Effect.scoped(Effect.andThen(starting, rounds))
   }
 
-  #guarded(effect: Effect.Effect<unknown>): Effect.Effect<unknown> {
+  #guarded<R>(effect: Effect.Effect<unknown, never, R>): Effect.Effect<unknown, never, R> {
     return Effect.catchCause(effect, (cause) => Effect.sync(() => this.#fail(cause)))
   }
 

@@ -64,7 +64,6 @@ const RECORD_OVERHEAD_BYTES = 40
 export const bytesOf = ({ key, value }: { readonly key: Uint8Array; readonly value: Uint8Array | null }): number =>
   key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES
 
-/** All shards of a node may load at once, and each holds one read. */
 const READ_BYTES = 256 * 1024
 const RECORDS_PER_STEP = 16
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024

@@ -41,7 +41,6 @@ import { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorKind } from "./CoordinatorKind.ts"
 import { partitionLog } from "./CoordinatorLog.ts"
 import { CoordinatorShard } from "./CoordinatorShard.ts"
-import { ShardMemory } from "./ShardMemory.ts"
 
 /** How long a coordinator lookup waits for the topic to be created. */
 const TOPIC_CREATION_TIMEOUT_MS = 2_000
@@ -79,13 +78,13 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
   const { nodeId } = yield* NodeConfig
   const { now } = yield* WallClock
   const spawn = yield* Actor.spawner
-  const { account } = yield* StoredState
+  const stored = yield* StoredState
 
   const hostedShards = new HostedShards(topic, nodeId, metadata, partitions, (partition) => {
-    const memory = new ShardMemory(account, () => tenancyOf(metadata.image(), partition, nodeId))
-    return new CoordinatorShard(partitionLog(partition), kind, { spawn, deadlines, now, memory })
+    const tenancy = (): Tenancy => tenancyOf(metadata.image(), partition, nodeId)
+    return new CoordinatorShard(partitionLog(partition), kind, { spawn, deadlines, now, stored, tenancy })
   })
-  account.shardCounters.add(() => hostedShards.counted)
+  stored.account.shardCounters.add(() => hostedShards.counted)
   yield* watchRestore(() => hostedShards.startAll())
   const unsubscribe = metadata.subscribe((delta) => hostedShards.applied(delta))
   const unfollow = partitions.onLeadership((partition) => hostedShards.leadershipMoved(partition))

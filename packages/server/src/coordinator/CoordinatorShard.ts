@@ -32,20 +32,21 @@ import {
   type TicketResponse
 } from "@chronik-effect/core/coordinator/Decision.ts"
 import { Sweeps } from "@chronik-effect/core/coordinator/Sweeps.ts"
+import type { Ledger, Tenancy } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Moment } from "@chronik-effect/core/model/Moment.ts"
 import { isSliceOver, pace, runSlice } from "@chronik-effect/platform/runtime/Slices.ts"
-import { Effect, Latch } from "effect"
+import { Effect, Exit, Latch, Scope } from "effect"
 import type { Actor, Rejection, Spawn } from "../actor/Actor.ts"
 import { Alarm } from "../actor/Alarm.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
+import type { StoredStateShape } from "../memory/StoredState.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
 import { CoordinatorCall } from "./CoordinatorCall.ts"
 import type { CoordinatorKind, MachineWatcher } from "./CoordinatorKind.ts"
 import type { CoordinatorLog } from "./CoordinatorLog.ts"
 import { DecisionWriter } from "./DecisionWriter.ts"
-import type { ShardMemory } from "./ShardMemory.ts"
 
 type AnyCall = Pick<CoordinatorCall<never>, "isDone" | "received" | "reject">
 
@@ -74,7 +75,8 @@ export interface ShardParts {
   readonly spawn: Spawn
   readonly deadlines: Deadlines["Service"]
   readonly now: () => Moment
-  readonly memory: ShardMemory
+  readonly stored: StoredStateShape
+  readonly tenancy: () => Tenancy
 }
 
 /** The maximum number of waiting messages. Each request comes from a different connection or is pipelined. */
@@ -91,12 +93,13 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   readonly #log: CoordinatorLog
   readonly #kind: CoordinatorKind<Machine, Command, Record, Response>
   readonly #now: () => Moment
-  readonly #memory: ShardMemory
   readonly #alarm: Alarm
   /** Open while there is a state machine, and once the shard is closed. */
   readonly #loaded = Latch.makeUnsafe(false)
   /** Holds the state machine. Undefined until it is loaded. */
   #writer: DecisionWriter<Machine, Command, Record, Response> | undefined
+  /** The state machine's place in the account. It belongs to the scope of the actor's run. */
+  #ledger: Ledger | undefined
   #watcher: MachineWatcher<Command> | undefined
   /** Why the last attempt to load failed. */
   #loadFailure: NodeReason | undefined
@@ -116,12 +119,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   #scans: Array<Work<void>> = []
 
   /** Creates the shard, which starts loading. */
-  constructor(
-    log: CoordinatorLog,
-    kind: CoordinatorKind<Machine, Command, Record, Response>,
-    { spawn, deadlines, now, memory }: ShardParts
-  ) {
-    this.#memory = memory
+  constructor(log: CoordinatorLog, kind: CoordinatorKind<Machine, Command, Record, Response>, parts: ShardParts) {
+    const { spawn, deadlines, now } = parts
     this.#log = log
     this.#kind = kind
     this.#now = now
@@ -135,7 +134,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       roundMax: ROUND_MAX,
       wake: "afterCallback",
       restart: withBackoff,
-      start: this.#loadWhenReadable(),
+      start: this.#loadWhenReadable(parts),
       receive: (message, nowMicros) => void this.#receive(message, nowMicros),
       afterRound: () => this.#endRound(),
       reject: (message, reason) => this.#reject(message, reason),
@@ -237,45 +236,60 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   }
 
   /** Loads the log. An unreadable log is not a bug in the coordinator, so this retries instead of failing the actor. */
-  #loadWhenReadable(): Effect.Effect<void> {
+  #loadWhenReadable(parts: ShardParts): Effect.Effect<void, never, Scope.Scope> {
     const { topic, partition } = this.#log
-    return this.#load().pipe(
+    const attempt = (scope: Scope.Closeable) =>
+      Effect.tapError(Scope.provide(this.#load(parts), scope), () => Scope.close(scope, Exit.void))
+    return Effect.scope.pipe(
+      Effect.flatMap((run) => Scope.fork(run)),
+      Effect.flatMap(attempt),
       Effect.withSpan("coordinator load", {
         attributes: { "messaging.destination.name": topic, "messaging.destination.partition.id": String(partition) }
       }),
       Effect.tapError(({ message }) => {
-        this.#memory.close()
         const isNew = this.#loadFailure === undefined
         this.#loadFailure = { _tag: "internal-log-unreadable", reader: "coordinator", topic, partition, cause: message }
         return isNew ? Effect.logError(conditionOf(this.#loadFailure).message) : Effect.void
       }),
       Effect.retry(withBackoff),
       Effect.orDie,
-      Effect.flatMap((writer) => {
+      Effect.flatMap(({ writer, ledger }) => {
         this.#writer = writer
+        this.#ledger = ledger
         this.#watcher = this.#kind.watch?.(writer.machine)
         this.#loadFailure = undefined
         const now = this.#now()
         this.#lastRoundMs = now.timerMs
         writer.add(NO_TICKET, undefined, writer.machine.loaded(now))
-        this.#memory.settle(writer.machine.measure?.())
+        this.#settle()
+        ledger.account.loaded(ledger)
         this.#loaded.openUnsafe()
         return this.#persist(writer, [])
       })
     )
   }
 
-  #load() {
+  #load({ stored, tenancy }: ShardParts) {
     return Effect.gen({ self: this }, function* (this: CoordinatorShard<Machine, Command, Record, Response>) {
-      const machine = this.#kind.makeMachine(this.#memory.open())
-      yield* this.#log.replay((record, origin) => {
+      const ledger = yield* stored.openLedger(tenancy)
+      const machine = this.#kind.makeMachine(ledger)
+      const replay = this.#log.replay((record, origin) => {
         const key = record.key()
         const decoded = key === null ? undefined : this.#kind.decode(key, record.value(), origin)
         if (decoded !== undefined) machine.load(decoded)
       })
+      yield* stored.loading.withPermit(replay)
       yield* this.#kind.prepare(machine)
-      return new DecisionWriter(machine, this.#log, this.#kind, this.#now, (responses) => this.#send(responses))
+      const writer = new DecisionWriter(machine, this.#log, this.#kind, this.#now, (responses) => this.#send(responses))
+      return { writer, ledger }
     })
+  }
+
+  /** Takes the state machine's size while nothing is uncommitted. */
+  #settle(): void {
+    const bytes = this.#writer!.machine.measure?.() ?? {}
+    this.#ledger!.measure = () => bytes
+    this.#ledger!.settle()
   }
 
   #receive(message: ShardMessage<Machine, Command, Response>, nowMicros: number): void {
@@ -305,7 +319,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     const sweep = message._tag === "Tell" ? machine.sweepOf(command) : undefined
     if (sweep !== undefined) return this.#sweeps.add(sweep)
     const ticket = this.#nextTicket++
-    this.#memory.decidingFor(message._tag === "Ask" ? message.call.caller : undefined)
+    this.#ledger!.caller = message._tag === "Ask" ? message.call.caller : undefined
     const decision = machine.decide(ticket, command, this.#round.now)
     this.#decided(ticket, command, decision)
     this.#watcher?.decided(command)
@@ -349,7 +363,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     return Effect.flatMap(writer.persist, () => {
       for (const { call, respond } of reads) if (!call.isDone) respond(writer.machine)
       if (this.#writer !== writer) return Effect.void
-      this.#memory.settle(writer.machine.measure?.())
+      this.#settle()
       this.#watcher?.roundEnded()
       const deadline = writer.machine.nextDeadline()
       const intervalMs = writer.machine.postpone === undefined ? Number.POSITIVE_INFINITY : ROUND_INTERVAL_MS
@@ -402,7 +416,6 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#loaded.closeUnsafe()
     this.#writer?.discard()
     this.#writer = undefined
-    this.#memory.close()
     this.#watcher?.discarded(errorCode)
     this.#watcher = undefined
     this.#round = undefined

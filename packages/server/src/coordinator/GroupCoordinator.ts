@@ -58,6 +58,7 @@ import { SkippedTime } from "../actor/SkippedTime.ts"
 import type { WallClock } from "../actor/WallClock.ts"
 import type { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import type { StoredState } from "../memory/StoredState.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
@@ -157,7 +158,7 @@ export class GroupCoordinator extends Context.Service<
   static readonly layer: Layer.Layer<
     GroupCoordinator,
     never,
-    MetadataStore | Partitions | Deadlines | NodeConfig | AccessControl | Observability | WallClock
+    MetadataStore | Partitions | Deadlines | NodeConfig | AccessControl | Observability | StoredState | WallClock
   > = Layer.effect(
     GroupCoordinator,
     Effect.suspend(() => make)

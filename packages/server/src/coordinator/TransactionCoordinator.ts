@@ -37,6 +37,7 @@ import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { WallClock } from "../actor/WallClock.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import type { StoredState } from "../memory/StoredState.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { Dependency } from "../observe/Recorder.ts"
@@ -92,6 +93,7 @@ export class TransactionCoordinator extends Context.Service<
     | ProducerIds
     | TransactionMarkers
     | Observability
+    | StoredState
     | TransactionPeers
     | WallClock
   > = Layer.effect(

@@ -1,35 +1,63 @@
 /** The node's `MemoryAccount`, with the limit that follows from its memory, and the log line about its rejections. */
-import { fullMessage, LIMIT_CONFIG, MemoryAccount } from "@chronik-effect/core/memory/MemoryAccount.ts"
+import {
+  type AccountOptions,
+  fullMessage,
+  type Ledger,
+  LIMIT_CONFIG,
+  MemoryAccount,
+  type Tenancy
+} from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { type Caller, callerText } from "@chronik-effect/core/memory/RecentAdders.ts"
 import type { StateKind } from "@chronik-effect/core/memory/StateKinds.ts"
-import { storedStateBudget } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
-import { Clock, Context, Effect, Layer } from "effect"
+import { divideHeap } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import { Clock, Context, Effect, Layer, type Scope, Semaphore } from "effect"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
+import type { Observability } from "../observe/Observability.ts"
+import { watchHeap } from "./HeapWatch.ts"
 
 const LOG_INTERVAL_MS = 60_000
 
 export interface StoredStateShape {
   readonly account: MemoryAccount
+  /** Adds a holder to the account, until the scope closes. It is loading until it says otherwise. */
+  readonly openLedger: (tenancy?: () => Tenancy) => Effect.Effect<Ledger, never, Scope.Scope>
+  /** A log's replay also holds what its later records delete, so the logs take turns. */
+  readonly loading: Semaphore.Semaphore
 }
 
-/** A component that is built without a node, as in a test, has no limit. */
-export const StoredState: Context.Reference<StoredStateShape> = Context.Reference("chronik/StoredState", {
-  defaultValue: () => ({ account: new MemoryAccount({ limitBytes: Number.MAX_SAFE_INTEGER }) })
-})
+export const makeStoredState = (options: AccountOptions): StoredStateShape => {
+  const account = new MemoryAccount(options)
+  return {
+    account,
+    openLedger: (tenancy) =>
+      Effect.acquireRelease(
+        Effect.sync(() => account.open(tenancy)),
+        (ledger) => Effect.sync(() => account.close(ledger))
+      ),
+    loading: Semaphore.makeUnsafe(1)
+  }
+}
 
+export class StoredState extends Context.Service<StoredState, StoredStateShape>()("chronik/StoredState") {
+  /** For a part that a test starts without a node. */
+  static readonly layerUnlimited: Layer.Layer<StoredState> = Layer.sync(StoredState, () =>
+    makeStoredState({ limitBytes: Number.MAX_SAFE_INTEGER, cacheBytes: Number.MAX_SAFE_INTEGER })
+  )
+}
+
+/** `heapBytes` is undefined if the node has no heap of its own to measure, as in a simulation. */
 export const layerStoredState = (
   { broker, peers }: NodeConfigShape,
   memoryBytes: number,
-  heapBytes: number = memoryBytes
-): Layer.Layer<never> =>
+  heapBytes: number | undefined
+): Layer.Layer<StoredState, never, Observability> =>
   Layer.effect(
     StoredState,
     Effect.gen(function* () {
       const runFork = Effect.runForkWith(yield* Effect.context())
       const clock = yield* Clock.Clock
-      const budget = storedStateBudget(memoryBytes, heapBytes, peers !== undefined)
-      const configured = broker.integer(LIMIT_CONFIG)
-      const limitBytes = configured === 0 ? budget.limitBytes : configured
+      const budget = divideHeap(memoryBytes, heapBytes ?? memoryBytes, peers !== undefined)
+      const limitBytes = broker.integer(LIMIT_CONFIG) || budget.limitBytes
       const quietUntil = new Map<StateKind, number>()
       // The responses to a join, a commit and InitProducerId have no field for a message.
       const onRejected = (kind: StateKind, caller: Caller | undefined): void => {
@@ -39,6 +67,7 @@ export const layerStoredState = (
         const request = caller === undefined ? "a request" : `a request from ${callerText(caller)}`
         runFork(Effect.logWarning(`Rejected ${request}. ${fullMessage(kind, "this node", limitBytes)}`))
       }
-      return { account: new MemoryAccount({ limitBytes, usableBytes: budget.usableBytes, onRejected }) }
+      const isHeapFull = heapBytes === undefined ? undefined : yield* watchHeap(budget.reachableBytes)
+      return makeStoredState({ ...budget, limitBytes, isHeapFull, onRejected })
     })
   )

@@ -118,8 +118,11 @@ export class MetadataStore extends Context.Service<
 >()("chronik/MetadataStore") {
   static readonly layer = (
     options: MetadataStoreOptions
-  ): Layer.Layer<MetadataStore, MetadataUnreadable, MetadataLog | NodeConfig | Observability | RegistryPort> =>
-    Layer.effect(MetadataStore, make(options))
+  ): Layer.Layer<
+    MetadataStore,
+    MetadataUnreadable,
+    MetadataLog | NodeConfig | Observability | RegistryPort | StoredState
+  > => Layer.effect(MetadataStore, make(options))
 }
 
 const NO_CONTROLLER = Effect.failSync(
@@ -149,8 +152,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   const { nodeId } = yield* NodeConfig
   const stored = yield* StoredState
   const image = yield* recoveredImage(log, clusterId)
-  const memory = new MetadataMemory(stored.account, nodeId, image, log.shared !== undefined)
-  yield* Effect.addFinalizer(() => Effect.sync(() => stored.account.close(memory.ledger)))
+  const memory = new MetadataMemory(yield* stored.openLedger(), nodeId, image, log.shared !== undefined)
   const state = new State(image, { config, log, spans, formats, history, memory })
   const store = new StoreActor({ state, log, host, snapshotDue, spawn })
   // A shutdown fails the waiting proposals, but does not complete `failure`.

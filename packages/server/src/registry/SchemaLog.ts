@@ -15,7 +15,7 @@ import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import type { Ledger, MemoryAccount } from "@chronik-effect/core/memory/MemoryAccount.ts"
+import type { Ledger } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { baseOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -70,7 +70,6 @@ const text = new TextDecoder()
 export class SchemaLog {
   /** It counts as loading only while the load makes progress, because the topic may be unreadable for long. */
   readonly ledger: Ledger
-  readonly #account: MemoryAccount
   readonly #store: MetadataStore["Service"]
   readonly #client: KafkaClient
   #placement: Placement | undefined
@@ -90,9 +89,8 @@ export class SchemaLog {
   static readonly make = Effect.fnUntraced(function* (highestIds: Map<string, number>) {
     const store = yield* MetadataStore
     const clients = yield* inProcessClients({ clientId: "chronik-effect-registry", timeoutMs: TIMEOUT_MS })
-    const { account } = yield* StoredState
-    const log = new SchemaLog(store, yield* clients.make, highestIds, account)
-    yield* Effect.addFinalizer(() => Effect.sync(() => account.close(log.ledger)))
+    const { openLedger } = yield* StoredState
+    const log = new SchemaLog(store, yield* clients.make, highestIds, yield* openLedger())
     log.#place()
     yield* Effect.acquireRelease(
       Effect.sync(() => store.subscribe(() => log.#place())),
@@ -112,10 +110,10 @@ export class SchemaLog {
     store: MetadataStore["Service"],
     client: KafkaClient,
     highestIds: Map<string, number>,
-    account: MemoryAccount
+    ledger: Ledger
   ) {
-    this.#account = account
-    this.ledger = account.open(() => this.#replayed.state.measure())
+    this.ledger = ledger
+    ledger.measure = () => this.#replayed.state.measure()
     this.#store = store
     this.#client = client
     this.#replayed = {
@@ -233,7 +231,7 @@ export class SchemaLog {
       Effect.suspend(() => {
         const placement = this.#placement
         const moved = this.moved(placement)
-        const loaded = Effect.sync(() => this.#account.loaded(this.ledger))
+        const loaded = Effect.sync(() => this.ledger.account.loaded(this.ledger))
         if (placement === undefined || placement.leader < 0) return Effect.andThen(loaded, moved)
         const session = Effect.scoped(this.#session(placement)).pipe(
           Effect.ensuring(loaded),
@@ -305,13 +303,13 @@ export class SchemaLog {
         replayed.offset = next
         this.#failingSinceMicros = undefined
         for (const warning of this.#warnings.splice(0)) yield* Effect.logWarning(warning)
-        if (!replayed.isLoaded) this.#account.loading(this.ledger)
+        if (!replayed.isLoaded) this.ledger.account.loading(this.ledger)
         if (next < fetched.highWatermark) yield* nextSlice
         else {
           replayed.isLoaded = true
           this.#notify()
           yield* this.indexed
-          this.#account.loaded(this.ledger)
+          this.ledger.account.loaded(this.ledger)
         }
       }
     })

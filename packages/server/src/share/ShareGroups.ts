@@ -5,7 +5,13 @@
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ShareCall, ShareInspection, ShareReply } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { keyOf, type ShareRequest, type ShareResult } from "@chronik-effect/core/share/ShareRequest.ts"
+import {
+  failedResult,
+  keyOf,
+  OPEN_EPOCH,
+  type ShareRequest,
+  type ShareResult
+} from "@chronik-effect/core/share/ShareRequest.ts"
 import { ShareStatistics } from "@chronik-effect/core/share/ShareStatistics.ts"
 import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
@@ -16,6 +22,7 @@ import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
 import { WallClock } from "../actor/WallClock.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { GroupCoordinator, periodically } from "../coordinator/GroupCoordinator.ts"
+import { StoredState } from "../memory/StoredState.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { deriveConditions, NodeHealth } from "../observe/NodeHealth.ts"
 import type { Observability } from "../observe/Observability.ts"
@@ -35,6 +42,11 @@ const UNAVAILABLE: ShareReply = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE
 const COLD_READS_MAX = 4
 const REFUND_TIMEOUT_MS = 5_000
 const DELETION_CHECK_MS_MIN = 1_000
+
+const HEAP_FULL = failedResult({
+  errorCode: ErrorCode.SHARE_SESSION_LIMIT_REACHED,
+  message: 'The node opens no share session, because its heap is full. Run "chronik-effect doctor".'
+})
 
 export class ShareGroups extends Context.Service<
   ShareGroups,
@@ -63,6 +75,7 @@ export class ShareGroups extends Context.Service<
     | Retention
     | ClusterPeers
     | Observability
+    | StoredState
     | TieredLogs
     | WallClock
   > = Layer.effect(
@@ -105,9 +118,11 @@ const make = Effect.gen(function* () {
   yield* watchDeletions(services)
   const retention = yield* Retention
   retention.respect(unfinishedJobs(services))
+  const { account } = yield* StoredState
   return ShareGroups.of({
     request: (groupId, request) =>
       Effect.suspend(() => {
+        if (request.epoch === OPEN_EPOCH && account.isHeapFull) return Effect.succeed(HEAP_FULL)
         const known = connections.get(request.connection)
         if (known !== groupId) connections.set(request.connection, known === undefined ? groupId : null)
         return (actors.get(groupId) ?? start(groupId)).request(request)

@@ -1,6 +1,7 @@
 /** The actor of both coordinators: a defect at each of its inputs, and a full mailbox. */
 
 import { type GroupCommand, rejection } from "@chronik-effect/core/group/model/Commands.ts"
+import { UNLIMITED_ROOM } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { rejectedResult, type TransactionCommand } from "@chronik-effect/core/transaction/Commands.ts"
 import { TransactionMachine } from "@chronik-effect/core/transaction/TransactionMachine.ts"
@@ -73,7 +74,8 @@ const transactionKind = {
   makeMachine: () =>
     new TransactionMachine(
       { timeoutMsMax: () => 1e6, expirationMs: () => 1e9, cleanupIntervalMs: () => 1_000 },
-      () => 1
+      () => 1,
+      UNLIMITED_ROOM
     ),
   prepare: () => Effect.void,
   encode: encodeTransactionRecord,

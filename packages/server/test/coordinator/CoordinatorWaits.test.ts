@@ -2,6 +2,8 @@
 
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
 import type { GroupCommand } from "@chronik-effect/core/group/model/Commands.ts"
+import { defaultConsumerEnvironment } from "@chronik-effect/core/group/state/ConsumerEnvironment.ts"
+import { UNLIMITED_ROOM } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { describe, expect, vi } from "@effect/vitest"
@@ -89,7 +91,12 @@ virtual("a SyncGroup request waits for the leader's assignment", () =>
 virtual("the first JoinGroup request waits for the initial rebalance delay", () =>
   Effect.gen(function* () {
     yield* stoppedClock
-    const makeMachine = () => new GroupMachine({ ...defaultGroupConfig, initialRebalanceDelayMs: 3_000 })
+    const makeMachine = () =>
+      new GroupMachine(
+        { ...defaultGroupConfig, initialRebalanceDelayMs: 3_000 },
+        defaultConsumerEnvironment,
+        UNLIMITED_ROOM
+      )
     const request = yield* traced(yield* openShard(new MemoryLog(), { ...groupKind, makeMachine }), join("a"))
     expect(request.waitsFor()).toMatch(/^group g is waiting for more members during the initial rebalance delay/)
     yield* passTime(3_000)

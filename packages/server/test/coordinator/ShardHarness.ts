@@ -8,6 +8,7 @@ import type { GroupCommand, GroupResult, JoinCommand } from "@chronik-effect/cor
 import { rejection } from "@chronik-effect/core/group/model/Commands.ts"
 import type { GroupRecord } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
+import { defaultConsumerEnvironment } from "@chronik-effect/core/group/state/ConsumerEnvironment.ts"
 import { it } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
 import { defaultGroupConfig } from "../../../core/test/group/DefaultConfig.ts"
@@ -16,14 +17,13 @@ import { Deadlines } from "../../src/actor/Deadlines.ts"
 import { makeWallClock } from "../../src/actor/WallClock.ts"
 import type { CoordinatorKind } from "../../src/coordinator/CoordinatorKind.ts"
 import { CoordinatorShard } from "../../src/coordinator/CoordinatorShard.ts"
-import { ShardMemory } from "../../src/coordinator/ShardMemory.ts"
 import { StoredState } from "../../src/memory/StoredState.ts"
 import { type Ambient, withAmbient } from "../Ambient.ts"
 import type { MemoryLog } from "./MemoryLog.ts"
 
 const config = { ...defaultGroupConfig, initialRebalanceDelayMs: 0 }
 export const groupKind: CoordinatorKind<GroupMachine, GroupCommand, GroupRecord, GroupResult> = {
-  makeMachine: () => new GroupMachine(config),
+  makeMachine: (room) => new GroupMachine(config, defaultConsumerEnvironment, room),
   prepare: () => Effect.void,
   encode: encodeGroupRecord,
   decode: decodeGroupRecord,
@@ -39,8 +39,8 @@ export const openShard = <M, C, R, A>(
 ): Effect.Effect<CoordinatorShard<M, C, R, A>, never, Ambient | Deadlines | Scope.Scope> =>
   Effect.gen(function* () {
     const { now } = makeWallClock(yield* Effect.clockWith(Effect.succeed))
-    const memory = new ShardMemory((yield* StoredState).account, () => "fixed")
-    return new CoordinatorShard(log, kind, { spawn: yield* Actor.spawner, deadlines: yield* Deadlines, now, memory })
+    const memory = { stored: yield* StoredState, tenancy: () => "fixed" as const }
+    return new CoordinatorShard(log, kind, { spawn: yield* Actor.spawner, deadlines: yield* Deadlines, now, ...memory })
   })
 
 export const open = (log: MemoryLog): Effect.Effect<Shard, never, Ambient | Deadlines | Scope.Scope> =>

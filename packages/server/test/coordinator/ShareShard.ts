@@ -1,10 +1,12 @@
 /** One share group on a coordinator shard with an in-memory log, and commands to send to it. */
+
 import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
 import type { GroupCommand, GroupResult } from "@chronik-effect/core/group/model/Commands.ts"
 import type { ShareHeartbeat } from "@chronik-effect/core/group/model/ShareCommands.ts"
 import { describeShareGroup } from "@chronik-effect/core/group/share/ShareViews.ts"
 import { defaultConsumerEnvironment } from "@chronik-effect/core/group/state/ConsumerEnvironment.ts"
+import { UNLIMITED_ROOM } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import {
@@ -126,7 +128,8 @@ export const openShare = Effect.fnUntraced(function* ({ assignmentIntervalMs = 0
     const environment = { ...defaultConsumerEnvironment, topics: () => view, shareSettingsOf, shareMembersMax }
     return openShard(log, {
       ...groupKind,
-      makeMachine: () => new GroupMachine({ ...defaultGroupConfig, initialRebalanceDelayMs: 0 }, environment)
+      makeMachine: () =>
+        new GroupMachine({ ...defaultGroupConfig, initialRebalanceDelayMs: 0 }, environment, UNLIMITED_ROOM)
     })
   }
   let shard = yield* load(topics)

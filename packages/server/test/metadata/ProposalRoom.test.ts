@@ -17,8 +17,8 @@ const create = (partitions: number): Command => ({
 it.effect("a proposal is repeated while a node loads, until its timeout", () =>
   Effect.gen(function* () {
     const [account, image] = [new MemoryAccount({ limitBytes: 1e6 }), emptyImage("c")]
-    const memory = new MetadataMemory(account, 1, image)
-    const shard = account.open(() => ({}))
+    const memory = new MetadataMemory(account.open(), 1, image)
+    const shard = account.open()
     const propose = (partitions: number, timeoutMs: number) =>
       Effect.sync(() => memory.problem(image, additionOf(image, create(partitions))!) ?? APPLIED).pipe(
         withRoom({ image }, account, 1)(create(partitions), timeoutMs),

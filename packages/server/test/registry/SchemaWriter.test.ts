@@ -1,13 +1,13 @@
 /** The schema writer on a real partition. The tests decide when the registry's state catches up with that partition. */
 
-import { type Ledger, MemoryAccount } from "@chronik-effect/core/memory/MemoryAccount.ts"
+import type { Ledger, MemoryAccount } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
 import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
-import { StoredState } from "@chronik-effect/server/memory/StoredState.ts"
+import { makeStoredState, StoredState } from "@chronik-effect/server/memory/StoredState.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { ClusterPeers } from "@chronik-effect/server/peer/PeerRpc.ts"
 import { makeForward } from "@chronik-effect/server/registry/Registry.ts"
@@ -41,7 +41,8 @@ class ManualReader implements ReplayedLog {
   readonly ledger: Ledger
 
   constructor(account: MemoryAccount) {
-    this.ledger = account.open(() => this.replayed.state.measure())
+    this.ledger = account.open()
+    this.ledger.measure = () => this.replayed.state.measure()
     account.loaded(this.ledger)
   }
 
@@ -396,7 +397,7 @@ it.effect("a group waits for a quorum, and may be stored after a defect in its a
 
 it.effect("a write that finds no room is not stored, and a deletion makes room", () =>
   Effect.gen(function* () {
-    const stored = { account: new MemoryAccount({ limitBytes: 2_000 }) }
+    const stored = makeStoredState({ limitBytes: 2_000 })
     const { sendAll, reader } = yield* Effect.provideService(setUp, StoredState, stored)
     const full = { code: Code.NOT_PERMITTED, message: expect.stringContaining("no room for more schemas") }
     expect((yield* sendAll([register("a"), register("b"), register("a")])).responses).toMatchObject([

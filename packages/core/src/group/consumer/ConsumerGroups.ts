@@ -14,6 +14,7 @@
 import { assert } from "../../base/Assert.ts"
 import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import type { Ticket } from "../../coordinator/Decision.ts"
+import type { Room } from "../../memory/MemoryAccount.ts"
 import type { ErrorCode } from "../../model/ErrorCode.ts"
 import {
   type ClassicContext,
@@ -60,9 +61,9 @@ export class ConsumerGroups {
   readonly #rolledBack = new WeakSet<ReadonlyArray<GroupRecord>>()
   readonly #journal = new Journal()
 
-  constructor(environment: ConsumerEnvironment, classic: ClassicContext) {
+  constructor(environment: ConsumerEnvironment, classic: ClassicContext, room: Room) {
     const timers = new MemberTimers(this.#heap)
-    this.table = new GroupTable(classic, timers)
+    this.table = new GroupTable(classic, timers, room)
     this.context = { environment, classic, table: this.table, journal: this.#journal, timers, topicChanges: 0 }
   }
 

@@ -36,8 +36,11 @@ export const MEMBERS_MAX = 100_000
 /** The maximum number of protocols that one member can offer. Real clients send one to four. */
 export const PROTOCOLS_MAX = 128
 
-/** The estimated heap of a group of any type, without members and offsets. */
-export const emptyGroupBytes = (groupId: string): number => 2_400 + textBytes(groupId)
+/** The estimated heap of a classic member with a few topics and a hundred partitions. */
+export const ORDINARY_MEMBER_BYTES = 1_600
+
+/** The estimated heap of a group of any type, with room for one ordinary member, and without offsets. */
+export const emptyGroupBytes = (groupId: string): number => 2_400 + ORDINARY_MEMBER_BYTES + textBytes(groupId)
 
 /** The maximum number of subscribed topic names, summed over a share group's members. It bounds the assignor's work. */
 export const SHARE_SUBSCRIPTIONS_MAX = 100_000

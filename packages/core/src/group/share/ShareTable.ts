@@ -10,7 +10,7 @@ import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import type { Room } from "../../memory/MemoryAccount.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { emptyGroupBytes, SHARE_GROUP_ID_LENGTH_MAX } from "../model/GroupConfig.ts"
+import { emptyGroupBytes, ORDINARY_MEMBER_BYTES, SHARE_GROUP_ID_LENGTH_MAX } from "../model/GroupConfig.ts"
 import type { Problem } from "../model/ShareCommands.ts"
 import type { ShareRecord } from "../model/ShareRecord.ts"
 import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
@@ -80,9 +80,10 @@ export class ShareTable {
     return [ErrorCode.INVALID_GROUP_ID, `A share group's id can have up to ${SHARE_GROUP_ID_LENGTH_MAX} characters.`]
   }
 
-  /** Admits the state of `count` more partitions, and the group if it is new. */
-  admit(groupId: string, count: number): Problem | undefined {
-    const bytes = count * PARTITION_BYTES
+  /** Admits the state of `count` more partitions, a further member if one `joins`, and the group if it is new. */
+  admit(groupId: string, count: number, joins = false): Problem | undefined {
+    const bytes =
+      count * PARTITION_BYTES + (joins && this.groups.get(groupId)?.members.size ? ORDINARY_MEMBER_BYTES : 0)
     if (this.groups.has(groupId)) return this.#room.admit("share_partitions", bytes, "growth")
     const groupBytes = emptyGroupBytes(groupId)
     return this.#room.admit(bytes > groupBytes ? "share_partitions" : "share_groups", groupBytes + bytes, "entry")

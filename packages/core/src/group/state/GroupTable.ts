@@ -7,6 +7,7 @@
  * protocol. `apply` returns an undo function, which restores the previous group object itself rather than a copy.
  */
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
+import type { Room } from "../../memory/MemoryAccount.ts"
 import { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { makeMember } from "../classic/Member.ts"
 import { type ClassicContext, cancelSyncPhase, endSession } from "../classic/Rebalance.ts"
@@ -39,12 +40,13 @@ const NOTHING = (): void => {}
 export class GroupTable {
   /** The entries, in creation order. */
   readonly entries = new Map<string, GroupEntry>()
-  readonly offsetMemory: OffsetMemory = { bytes: 0 }
+  readonly offsetMemory: OffsetMemory
   readonly #classic: ClassicContext
   readonly #timers: MemberTimers
   #orphans: Array<Orphan> = []
 
-  constructor(classic: ClassicContext, timers: MemberTimers) {
+  constructor(classic: ClassicContext, timers: MemberTimers, room: Room) {
+    this.offsetMemory = { bytes: 0, room }
     this.#classic = classic
     this.#timers = timers
   }

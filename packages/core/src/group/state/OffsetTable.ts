@@ -9,9 +9,11 @@
  * pending offsets. This matches compaction, which keeps the newest record for each partition, so a coordinator that
  * loads the log later reaches the same state.
  */
+import type { Room } from "../../memory/MemoryAccount.ts"
 import { textBytes } from "../../memory/StateKinds.ts"
 import type { CommittedOffset } from "../model/GroupRecord.ts"
-import { firstMove, type MoveLog, movedTo } from "./Moves.ts"
+import { firstMove, type MoveLog } from "./Moves.ts"
+import { OffsetMoves } from "./OffsetMoves.ts"
 
 const key = (topic: string, partition: number): string => `${partition}/${topic}`
 
@@ -36,11 +38,17 @@ interface Unstable {
 /** The estimated memory of the offsets in several tables. */
 export interface OffsetMemory {
   bytes: number
+  readonly room: Room
 }
 
+/** A commit that repeats its offset carries the time at which the offset last changed. */
+type KeptOffset = CommittedOffset & { readonly movedMs?: number }
+
+const firstMoveOf = ({ offset, commitTimestamp, movedMs = commitTimestamp }: KeptOffset): MoveLog<number> =>
+  firstMove(offset, movedMs)
+
 const TOPIC_BYTES = 250
-const OFFSET_BYTES = 110
-const MOVES_BYTES = 180
+const OFFSET_BYTES = 130
 /** What an offset takes besides while its transaction is open. */
 const PENDING_BYTES = 300
 /** A commit may always replace an offset's metadata with this many characters. */
@@ -53,9 +61,9 @@ const pendingBytes = (pending: PendingOffset | undefined): number =>
   pending === undefined ? 0 : PENDING_BYTES + offsetBytes(pending.value)
 
 export class OffsetTable {
-  readonly #topics = new Map<string, Map<number, CommittedOffset>>()
-  /** Only a partition with more than one commit has an entry. */
-  #moves: Map<string, Map<number, MoveLog<number>>> | undefined
+  readonly #topics = new Map<string, Map<number, KeptOffset>>()
+  /** Undefined until an offset changes. */
+  #moves: OffsetMoves | undefined
   /** producerId → the pending offsets of its open transaction, by key. */
   readonly #open = new Map<number, Map<string, PendingOffset>>()
   readonly #unstable = new Map<string, Unstable>()
@@ -104,29 +112,25 @@ export class OffsetTable {
   /** Returns the changes of a committed offset. A commit that repeats the offset is none. */
   movesOf(topic: string, partition: number): MoveLog<number> | undefined {
     const commit = this.get(topic, partition)
-    return commit && (this.#moves?.get(topic)?.get(partition) ?? firstMove(commit.offset, commit.commitTimestamp))
+    return commit && (this.#moves?.get(topic, partition) ?? firstMoveOf(commit))
   }
 
-  #noteMove(topic: string, partition: number, value: CommittedOffset | null): void {
-    const before = this.get(topic, partition)
-    if (before === undefined) return
-    this.#moves ??= new Map()
-    const logs = this.#moves.get(topic) ?? new Map<number, MoveLog<number>>()
-    this.#memory.bytes -= logs.size * MOVES_BYTES + this.#moves.size * TOPIC_BYTES
-    if (value === null || value.offset < before.offset) logs.delete(partition)
+  /** Returns the offset to keep. */
+  #noteMove(topic: string, partition: number, before: KeptOffset, value: CommittedOffset | null): KeptOffset | null {
+    if (value?.offset === before.offset) return { movedMs: before.movedMs ?? before.commitTimestamp, ...value }
+    if (value === null || value.offset < before.offset) this.#moves?.delete(topic, partition, before.commitTimestamp)
     else {
-      const log = logs.get(partition) ?? firstMove(before.offset, before.commitTimestamp)
-      logs.set(partition, value.offset === before.offset ? log : movedTo(log, value.offset, value.commitTimestamp))
+      this.#moves ??= new OffsetMoves(this.#memory.room)
+      this.#moves.add(topic, partition, () => firstMoveOf(before), value)
     }
-    if (logs.size === 0) this.#moves.delete(topic)
-    else this.#moves.set(topic, logs)
-    this.#memory.bytes += logs.size * MOVES_BYTES + this.#moves.size * TOPIC_BYTES
+    return value
   }
 
-  #put(topic: string, partition: number, value: CommittedOffset | null): void {
-    this.#noteMove(topic, partition, value)
+  #put(topic: string, partition: number, commit: CommittedOffset | null): void {
     const partitions = this.#topics.get(topic)
-    this.#memory.bytes -= offsetBytes(partitions?.get(partition)) + this.#topics.size * TOPIC_BYTES
+    const before = partitions?.get(partition)
+    const value = before === undefined ? commit : this.#noteMove(topic, partition, before, commit)
+    this.#memory.bytes -= offsetBytes(before) + this.#topics.size * TOPIC_BYTES
     if (value !== null) {
       if (partitions === undefined) this.#topics.set(topic, new Map([[partition, value]]))
       else partitions.set(partition, value)

@@ -2,9 +2,12 @@
  * Remembers since when the members of each group have had each partition, and when they gave it up. It outlives a
  * group, because a member that hangs before its first commit leaves nothing else behind. Nothing of this is stored.
  *
- * **Bounds** One entry per assigned partition. Groups without members keep theirs for `KEPT_MS`, and at most
- * `DEPARTED_MAX` in total, besides those of the group that left last. A long group id counts as further entries.
+ * **Bounds** One entry per assigned partition, in the node's `DisplayCache`. A group that finds no room there has none.
+ * Groups without members keep theirs for `KEPT_MS`, and at most `DEPARTED_MAX` in total, besides those of the group that
+ * left last. A long group id counts as further entries.
  */
+import type { Cached } from "../../memory/DisplayCache.ts"
+import type { Room } from "../../memory/MemoryAccount.ts"
 import { JOINS_MAX } from "../../model/GroupPartitionState.ts"
 import type { Tenure } from "../../model/Tenure.ts"
 
@@ -14,10 +17,12 @@ const GAP_MS = 900_000
 const KEPT_MS = 26 * 3_600_000
 const DEPARTED_MAX = 5_000
 const ID_LENGTH_PER_ENTRY = 128
+const GROUP_BYTES = 600
+const TENURE_BYTES = 190
 
 export type KeptTenure = { -readonly [Field in keyof Tenure]: Tenure[Field] } & { memberId?: string }
 
-type ByTopic = Map<string, Map<number, KeptTenure>>
+type ByTopic = Map<string, Map<number, KeptTenure>> & Cached
 
 export class Tenures {
   readonly #groups = new Map<string, ByTopic>()
@@ -26,6 +31,11 @@ export class Tenures {
   #departedSize = 0
   /** The groups that have lost a member to a timeout since their last assignment. */
   readonly #timedOut = new WeakSet<ByTopic>()
+  readonly #room: Room
+
+  constructor(room: Room) {
+    this.#room = room
+  }
 
   of(groupId: string): ReadonlyMap<string, ReadonlyMap<number, KeptTenure>> | undefined {
     return this.#groups.get(groupId)
@@ -33,11 +43,6 @@ export class Tenures {
 
   departedIds(): IterableIterator<string> {
     return this.#departed.keys()
-  }
-
-  /** The numbers of groups without an assignment, and of their entries. */
-  get departedCounts(): { readonly groups: number; readonly partitions: number } {
-    return { groups: this.#departed.size, partitions: this.#departedSize }
   }
 
   /** The tenures that the group's next assignment ends will count as timed out. */
@@ -54,7 +59,7 @@ export class Tenures {
     isInherited = false
   ): void {
     if (assigned.size === 0 && (this.#departed.has(groupId) || !this.#groups.has(groupId))) return
-    const topics: ByTopic = this.#groups.getOrInsertComputed(groupId, () => new Map())
+    const topics = this.#groups.get(groupId) ?? this.#add(groupId)
     const hasTimedOut = this.#timedOut.delete(topics)
     let size = Math.floor(groupId.length / ID_LENGTH_PER_ENTRY)
     for (const [topic, tenures] of topics) {
@@ -83,6 +88,9 @@ export class Tenures {
       }
     }
     this.#undepart(groupId)
+    const count = topics.values().reduce((sum, { size }) => sum + size, 0)
+    const bytes = GROUP_BYTES * Math.max(1, topics.size) + groupId.length + count * TENURE_BYTES
+    if (!this.#room.keep(topics, bytes, nowMs)) return this.forget(groupId)
     if (assigned.size > 0) return
     for (const [oldest, { leftMs }] of this.#departed) {
       if (this.#departedSize + size <= DEPARTED_MAX && nowMs - leftMs <= KEPT_MS) break
@@ -92,7 +100,15 @@ export class Tenures {
     this.#departedSize += size
   }
 
+  #add(groupId: string): ByTopic {
+    const topics = Object.assign(new Map<string, Map<number, KeptTenure>>(), { drop: () => this.forget(groupId) })
+    this.#groups.set(groupId, topics)
+    return topics
+  }
+
   forget(groupId: string): void {
+    const topics = this.#groups.get(groupId)
+    if (topics !== undefined) this.#room.keep(topics, 0, 0)
     this.#groups.delete(groupId)
     this.#undepart(groupId)
   }

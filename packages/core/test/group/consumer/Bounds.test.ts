@@ -11,16 +11,21 @@ import {
   SUBSCRIBED_TOPICS_MAX,
   TOPIC_NAME_LENGTH_MAX
 } from "../../../src/group/state/ConsumerEnvironment.ts"
+import { UNLIMITED_ROOM } from "../../../src/memory/MemoryAccount.ts"
 import { ErrorCode } from "../../../src/model/ErrorCode.ts"
 import { anonymous } from "../../../src/security/Principal.ts"
 import { momentAt } from "../../model/Moments.ts"
 import { defaultGroupConfig } from "../DefaultConfig.ts"
 
 const makeMachine = (): GroupMachine =>
-  new GroupMachine(defaultGroupConfig, {
-    ...defaultConsumerEnvironment,
-    compileRegex: (pattern) => ({ matches: (name) => name === pattern })
-  })
+  new GroupMachine(
+    defaultGroupConfig,
+    {
+      ...defaultConsumerEnvironment,
+      compileRegex: (pattern) => ({ matches: (name) => name === pattern })
+    },
+    UNLIMITED_ROOM
+  )
 
 const ask = (machine: GroupMachine, changes: Partial<ConsumerHeartbeatCommand>, now = 1_000): GroupResult => {
   const decision = machine.decide(

@@ -18,6 +18,7 @@ import type { GroupRecord } from "../../../src/group/model/GroupRecord.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "../../../src/group/RecordCodec.ts"
 import { type ConsumerEnvironment, defaultConsumerEnvironment } from "../../../src/group/state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../../../src/group/state/ConsumerGroup.ts"
+import { UNLIMITED_ROOM } from "../../../src/memory/MemoryAccount.ts"
 import { ErrorCode } from "../../../src/model/ErrorCode.ts"
 import { momentAt } from "../../model/Moments.ts"
 import { defaultGroupConfig } from "../DefaultConfig.ts"
@@ -68,7 +69,7 @@ export class ConsumerModel {
   }
 
   #make(): GroupMachine {
-    return new GroupMachine({ ...defaultGroupConfig, initialRebalanceDelayMs: 0 }, this.#environment)
+    return new GroupMachine({ ...defaultGroupConfig, initialRebalanceDelayMs: 0 }, this.#environment, UNLIMITED_ROOM)
   }
 
   setTopic(name: string, partitions: number): void {

@@ -5,6 +5,7 @@ import { MemberState } from "../../../src/group/model/ConsumerRecord.ts"
 import type { GroupRecord } from "../../../src/group/model/GroupRecord.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "../../../src/group/RecordCodec.ts"
 import { defaultConsumerEnvironment } from "../../../src/group/state/ConsumerEnvironment.ts"
+import { UNLIMITED_ROOM } from "../../../src/memory/MemoryAccount.ts"
 import { momentAt } from "../../model/Moments.ts"
 import { defaultGroupConfig } from "../DefaultConfig.ts"
 import { showRecord } from "../Show.ts"
@@ -27,7 +28,7 @@ const decoded = (until = golden.length): ReadonlyArray<GroupRecord> =>
     .filter((record) => record !== undefined)
 
 const loaded = (records: ReadonlyArray<GroupRecord>): GroupMachine => {
-  const machine = new GroupMachine(defaultGroupConfig, defaultConsumerEnvironment)
+  const machine = new GroupMachine(defaultGroupConfig, defaultConsumerEnvironment, UNLIMITED_ROOM)
   for (const record of records) machine.load(record)
   machine.loaded(momentAt(0))
   return machine

@@ -25,6 +25,7 @@ import {
   defaultConsumerEnvironment,
   type MigrationPolicy
 } from "../../../src/group/state/ConsumerEnvironment.ts"
+import { UNLIMITED_ROOM } from "../../../src/memory/MemoryAccount.ts"
 import { ErrorCode, errorName } from "../../../src/model/ErrorCode.ts"
 import {
   ConsumerProtocolAssignment,
@@ -59,7 +60,7 @@ export class ConsumerScenario {
   }
   #settings = { heartbeatIntervalMs: 5_000, sessionTimeoutMs: 45_000, assignmentIntervalMs: 0 }
   readonly #driver = new MachineDriver(
-    () => new GroupMachine(this.#config, { ...this.#environment, settingsOf: () => this.#settings }),
+    () => new GroupMachine(this.#config, { ...this.#environment, settingsOf: () => this.#settings }, UNLIMITED_ROOM),
     (name, response) => this.#learn(this.#client(name), response)
   )
   #uuid = 0

@@ -18,7 +18,8 @@
  * **Bounds:** a response holds at most `RESPONSE_BYTES_MAX` bytes, whatever the client allows, but always at least one
  * whole batch. It holds less if memory for responses is short. At most `COLD_READS_MAX` cold reads (reads that probably
  * need the disk) run in the thread pool. The response bytes per event-loop iteration are limited too (`ResponseBudget`).
- * Responses are therefore sent, or dropped if clients do not read them, before more are built.
+ * Responses are therefore sent, or dropped if clients do not read them, before more are built. The partitions of all
+ * unfinished fetches share a budget (`FetchSessions`), and a fetch that finds no room waits in `ParkedFetches`.
  *
  * **Tiered topics:** archived records are served from memory. If they are not there yet, or the store fails, the partition
  * counts as empty, and its download wakes the fetch. An error would make some clients stop reading their other partitions.
@@ -36,11 +37,13 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { FetchApi, FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Context, Effect, type Scope, Semaphore } from "effect"
 import { Deadlines } from "../../actor/Deadlines.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { EventLoopTick, monotonicMicros } from "../../io/process/EventLoopTick.ts"
+import { StoredState } from "../../memory/StoredState.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Request } from "../../network/RequestHandler.ts"
 import { Measures } from "../../observe/Measures.ts"
@@ -59,6 +62,7 @@ import { bodyOf } from "../request/RequestBody.ts"
 import { closestReplicas } from "./ClosestReplica.ts"
 import { DelayedFetches, type FetchServices } from "./FetchServices.ts"
 import { FetchSessions } from "./FetchSessions.ts"
+import { ParkedFetches } from "./ParkedFetches.ts"
 import { PendingFetch, READ_COMMITTED } from "./PendingFetch.ts"
 import { ResponseBudget } from "./ResponseBudget.ts"
 
@@ -103,7 +107,14 @@ export const make = Effect.gen(function* () {
   const { broker, archive } = config
   const context = yield* Effect.context<Scope.Scope>()
   const random = new Prng(clock.currentTimeMillisUnsafe())
-  const sessions = new FetchSessions(broker.integer(SESSION_SLOTS), SESSION_EVICTION_MS, () => random.uint32() >>> 1)
+  const { account } = yield* StoredState
+  const sessions = new FetchSessions(
+    broker.integer(SESSION_SLOTS),
+    SESSION_EVICTION_MS,
+    () => random.uint32() >>> 1,
+    MEMORY.fetchTargets,
+    () => account.isHeapFull
+  )
   const turn = new EventLoopTick()
   const { image } = yield* MetadataStore
   const waitMs = yield* FetchWaitMs
@@ -122,6 +133,7 @@ export const make = Effect.gen(function* () {
     runningColdReads: 0,
     quotas: yield* ClientQuotas,
     sessions,
+    nowMs: () => monotonicMsOf(clock),
     catchUp: yield* makeCatchUp,
     measures: yield* Measures,
     recorder: yield* FlightRecorder,
@@ -132,6 +144,9 @@ export const make = Effect.gen(function* () {
     responseBytesMax: Math.min(broker.integer("fetch.max.bytes"), RESPONSE_BYTES_MAX),
     runFork: (effect) => void Effect.runForkWith(context)(Effect.forkScoped(effect))
   }
+  const parked = new ParkedFetches(services, ({ apiVersion, connection }, { topics }) =>
+    sessions.withoutSession(connection.id, topics, apiVersion >= 13, services.nowMs())
+  )
   const handler: HotHandler = {
     api: FetchApi,
     closed: (connection) => {
@@ -159,7 +174,10 @@ export const make = Effect.gen(function* () {
       if (typeof opened === "number") {
         return request.respond(encodeResponseFrame(FetchApi, version, request.correlationId, { errorCode: opened }))
       }
-      new PendingFetch(services, request, body, opened).start(waitMs(request, body), startMicros)
+      const fetch = new PendingFetch(services, request, body, opened)
+      const maxWaitMs = waitMs(request, body)
+      if (fetch.reserve()) fetch.start(maxWaitMs, startMicros)
+      else if (!parked.add(request, maxWaitMs)) fetch.start(0, startMicros)
     }
   }
   return handler

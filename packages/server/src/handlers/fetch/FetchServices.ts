@@ -32,6 +32,8 @@ export interface FetchServices {
   runningColdReads: number
   readonly quotas: ClientQuotas["Service"]
   readonly sessions: FetchSessions
+  /** The clock of the sessions. */
+  readonly nowMs: () => number
   readonly responseBytesMax: number
   readonly image: () => MetadataImage
   readonly leadersFor: (listener: string) => CurrentLeaders

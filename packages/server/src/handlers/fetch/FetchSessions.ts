@@ -5,9 +5,10 @@
  *
  * This is a synchronous data structure. It has no clock (time is an argument) and no partition data.
  *
- * **Bounds:** at most `slots` sessions, with `targetsMax` partitions in total. If a new session does not fit and no
- * session has been idle for `evictAfterMillis`, the response has no session, which every client accepts. A session that
- * later grows beyond the limit also evicts idle ones. Without any, it is closed, and its client sends a full fetch again.
+ * **Bounds:** at most `slots` sessions. The sessions, the connections and the other unfinished fetches (`hold`) have
+ * `targetsMax` partitions in total, and gain none while the heap is full. If a new session does not fit and no session
+ * has been idle for `evictAfterMillis`, the response has no session, which every client accepts. A session that later
+ * grows beyond the limit also evicts idle ones. Without any, it is closed, and its client sends a full fetch again.
  *
  * **Edge cases:** a partition that a request both lists and forgets is removed. A session may be created without
  * partitions, but an incremental request that leaves it empty closes it.
@@ -17,7 +18,6 @@
  * @see KIP-227, KIP-516 (topic ids)
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { FetchContext, KeptFetch } from "./FetchContext.ts"
 import type { RequestedTopic } from "./FetchTargets.ts"
 
@@ -28,8 +28,8 @@ interface Session {
   usedMillis: number
 }
 
-/** Connections without a session may keep this share of `targetsMax`, in addition to the sessions. */
-const CONNECTIONS_SHARE = 1 / 8
+/** Connections without a session may keep this share of `targetsMax`. They are never evicted. */
+const CONNECTIONS_SHARE = 1 / 4
 /** A longer name cannot be a topic's, and would only take memory. */
 const NAME_LENGTH_MAX = 249
 const EPOCH_MAX = 0x7fffffff
@@ -44,9 +44,18 @@ export class FetchSessions {
   #targets = 0
   readonly #connections = new Map<number, KeptFetch>()
   #connectionTargets = 0
+  #heldTargets = 0
+  readonly #isHeapFull: () => boolean
 
   /** `newId` returns random positive int32 values. */
-  constructor(slots: number, evictAfterMillis: number, newId: () => number, targetsMax = MEMORY.fetchTargets) {
+  constructor(
+    slots: number,
+    evictAfterMillis: number,
+    newId: () => number,
+    targetsMax: number,
+    isHeapFull: () => boolean
+  ) {
+    this.#isHeapFull = isHeapFull
     this.#slots = slots
     this.#evictAfterMillis = evictAfterMillis
     this.#newId = newId
@@ -75,7 +84,7 @@ export class FetchSessions {
     if (sessionEpoch === 0 || sessionEpoch === -1) {
       if (sessionId !== 0) this.#close(sessionId)
       const opened = sessionEpoch === 0 ? this.#add(topics, usesTopicIds, nowMillis) : undefined
-      if (opened === undefined) return this.#withoutSession(connectionId, topics, usesTopicIds)
+      if (opened === undefined) return this.withoutSession(connectionId, topics, usesTopicIds, nowMillis)
       this.forgetConnection(connectionId)
       return opened
     }
@@ -94,8 +103,7 @@ export class FetchSessions {
     targets.merge(topics)
     targets.forget(forgotten)
     this.#targets += targets.size - before
-    while (this.#targets > this.#targetsMax) {
-      if (this.#sessions.size > 1 && this.#evict(nowMillis)) continue
+    if (targets.size > before && !this.#makeRoom(0, nowMillis, session)) {
       this.#close(session.id)
       return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
     }
@@ -105,7 +113,12 @@ export class FetchSessions {
     return once(topics)
   }
 
-  #withoutSession(connectionId: number, topics: ReadonlyArray<RequestedTopic>, usesTopicIds: boolean): FetchContext {
+  withoutSession(
+    connectionId: number,
+    topics: ReadonlyArray<RequestedTopic>,
+    usesTopicIds: boolean,
+    nowMillis: number
+  ): FetchContext {
     const known = this.#connections.get(connectionId)
     // Concurrent fetches have offsets of their own.
     if (known?.holder !== undefined) return once(topics)
@@ -114,11 +127,12 @@ export class FetchSessions {
       this.forgetConnection(connectionId)
       this.#connections.set(connectionId, kept)
     }
-    this.#connectionTargets -= kept.targets.size
+    const before = kept.targets.size
     const context = new FetchContext(0, kept, kept.targets.replace(topics))
-    this.#connectionTargets += kept.targets.size
+    this.#connectionTargets += kept.targets.size - before
     const isTooLarge =
       this.#connectionTargets > this.#targetsMax * CONNECTIONS_SHARE ||
+      (kept.targets.size > before && !this.#makeRoom(0, nowMillis)) ||
       topics.some(({ topic }) => topic.length > NAME_LENGTH_MAX)
     if (isTooLarge) {
       // The connection keeps its measured cost, because its fetches are the most expensive ones.
@@ -126,6 +140,25 @@ export class FetchSessions {
       kept.close()
     }
     return context
+  }
+
+  /** Counts the targets of a fetch that nothing else keeps, until `release`. Returns false if they do not fit. */
+  hold(count: number, nowMillis: number): boolean {
+    if (!this.#makeRoom(count, nowMillis)) return false
+    this.#heldTargets += count
+    return true
+  }
+
+  release(count: number): void {
+    this.#heldTargets -= count
+  }
+
+  /** Evicts idle sessions, except `spared`, until `count` more targets fit. Returns whether they do. */
+  #makeRoom(count: number, nowMillis: number, spared?: Session): boolean {
+    if (this.#isHeapFull()) return false
+    while (this.#targets + this.#connectionTargets + this.#heldTargets + count > this.#targetsMax)
+      if (!this.#evict(nowMillis, spared)) return false
+    return true
   }
 
   /** Drops the targets that a connection has kept without a session. */
@@ -150,9 +183,8 @@ export class FetchSessions {
 
   #add(topics: ReadonlyArray<RequestedTopic>, usesTopicIds: boolean, nowMillis: number): FetchContext | undefined {
     const count = topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
-    while (this.#sessions.size >= this.#slots || this.#targets + count > this.#targetsMax) {
-      if (!this.#evict(nowMillis)) return undefined
-    }
+    while (this.#sessions.size >= this.#slots) if (!this.#evict(nowMillis)) return undefined
+    if (!this.#makeRoom(count, nowMillis)) return undefined
     let id = this.#newId()
     while (id <= 0 || this.#sessions.has(id)) id = this.#newId()
     const kept = new KeptFetch(usesTopicIds)
@@ -163,9 +195,10 @@ export class FetchSessions {
   }
 
   /** Evicts the least recently used session if it has been idle long enough. The map is ordered by last use. */
-  #evict(nowMillis: number): boolean {
+  #evict(nowMillis: number, spared?: Session): boolean {
     const oldest = this.#sessions.values().next().value
-    if (oldest === undefined || nowMillis - oldest.usedMillis < this.#evictAfterMillis) return false
+    if (oldest === undefined || oldest === spared || nowMillis - oldest.usedMillis < this.#evictAfterMillis)
+      return false
     this.#close(oldest.id)
     return true
   }

@@ -8,7 +8,7 @@ import { NODE } from "@chronik-effect/core/security/Principal.ts"
 import { Cause, Effect } from "effect"
 import { logAssertion } from "../../actor/Assertions.ts"
 import type { Deadline } from "../../actor/Deadlines.ts"
-import { afterMillis, type EndOfTickTask, monotonicMicros } from "../../io/process/EventLoopTick.ts"
+import { afterCallback, afterMillis, type EndOfTickTask, monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import type { Request } from "../../network/RequestHandler.ts"
 import { METRICS_CLIENT_ID } from "../../observe/Measures.ts"
 import { type Handling, METADATA_CATCH_UP, type PartitionName, type PastWait, type Wait } from "../../observe/Waits.ts"
@@ -43,6 +43,11 @@ const BROD_VERSION_MAX = 10
 const DOWNLOAD_WAIT_MS = 500
 /** An idle target wakes its fetch with any record, so a fetch that waits for more than this has no idle targets. */
 const IDLE_MIN_BYTES_MAX = 4_096
+/** So few targets take no more memory than the rest of their request. */
+const UNCOUNTED_TARGETS_MAX = 4
+
+/** Called when a parked fetch no longer needs its turn. With `parkMs`, it has no response, and needs another turn then. */
+type TurnEnded = (parkMs?: number) => void
 
 const rejectionsOf = ({ access }: FetchServices, { connection, apiVersion }: Request, isReplica: boolean) =>
   access === undefined ? undefined : () => readAccessCheck(access, connection, isReplica, apiVersion >= IDS_FROM)
@@ -70,7 +75,7 @@ type Phase =
   | "woken"
   /** It no longer waits for records, but its reads take more than one callback (`LateReads`). */
   | "reading"
-  /** It has responded, or its connection has closed. */
+  /** It has responded or is parked again, or its connection has closed. */
   | "ended"
 
 const WAITS: Readonly<Record<Phase, Wait>> = {
@@ -104,6 +109,10 @@ export class PendingFetch implements EndOfTickTask, Handling {
   /** When the delayed fetch stopped waiting. */
   #foundMicros = 0
   #coldBytesMax = Number.POSITIVE_INFINITY
+  /** Whether `FetchSessions.hold` counts the targets. */
+  #isHeld = false
+  /** Set during the turn of a parked fetch. */
+  #turn: { readonly ended: TurnEnded; readonly isLast: boolean } | undefined
 
   constructor(services: FetchServices, request: Request, body: FetchRequest, context: FetchContext) {
     let maxBytes = Math.min(body.maxBytes, services.responseBytesMax)
@@ -143,6 +152,35 @@ export class PendingFetch implements EndOfTickTask, Handling {
 
   currentWait(): Wait {
     return this.isLongPoll && this.#downloads !== undefined ? DOWNLOAD : WAITS[this.#phase]
+  }
+
+  /** Returns whether the fetch may keep its targets while it waits. */
+  reserve(): boolean {
+    const { isHolder, size } = this.#context
+    if (isHolder || size <= UNCOUNTED_TARGETS_MAX) return true
+    this.#isHeld ||= this.#services.sessions.hold(size, this.#services.nowMs())
+    return this.#isHeld
+  }
+
+  /** Starts a fetch that was parked. `maxWaitMs` is undefined if it has already waited. */
+  takeTurn(maxWaitMs: number | undefined, ended: TurnEnded): void {
+    this.#turn = { ended, isLast: maxWaitMs === undefined }
+    this.#withinBudget(() => this.#run(maxWaitMs ?? 0))
+  }
+
+  #endTurn(parkMs?: number): void {
+    const turn = this.#turn
+    this.#turn = undefined
+    turn?.ended(parkMs)
+  }
+
+  #end(parkMs?: number): void {
+    this.#phase = "ended"
+    if (this.#isHeld) this.#services.sessions.release(this.#context.size)
+    this.#isHeld = false
+    // The next turn must not run before this fetch has sent its records.
+    if (parkMs !== undefined) this.#endTurn(parkMs)
+    else if (this.#turn !== undefined) afterCallback(() => this.#endTurn())
   }
 
   /** `startMicros` is the time at which the handler began to decode the request. */
@@ -189,7 +227,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   }
 
   #fail(reason: string): void {
-    this.#phase = "ended"
+    this.#end()
     this.#cancelDelay()
     this.#request.close(`a fetch request failed because of a bug in the broker; please report it: ${reason}`)
   }
@@ -197,7 +235,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   /** Ends the fetch, because its connection has closed. */
   abandon(): void {
     assert(this.#phase !== "ended", "a fetch must end only once")
-    this.#phase = "ended"
+    this.#end()
     this.#cancelDelay()
     this.#request.respondNothing()
   }
@@ -232,11 +270,17 @@ export class PendingFetch implements EndOfTickTask, Handling {
     if (waitMs > maxWaitMs) this.#minBytes = 1
     const missing = this.#missingBytes(reads)
     if (waitMs <= 0 || missing <= 0) return this.#complete(reads)
+    if (!this.reserve()) {
+      if (this.#turn?.isLast !== false) return this.#complete(reads)
+      releaseReads(reads)
+      return this.#end(waitMs)
+    }
     this.#phase = "delayed"
     this.#deadline = this.#services.deadlines.add(waitMs, () => this.#withinBudget(() => this.#expire()))
     this.#services.delayed.add(this.#request.connection, this)
     this.#delayedMicros = monotonicMicros()
     this.#delay(reads, missing)
+    this.#endTurn()
   }
 
   /** Waits for `missing` more bytes in the partitions of `reads`. */
@@ -283,7 +327,8 @@ export class PendingFetch implements EndOfTickTask, Handling {
     this.#phase = "delayed"
     const reads = this.#read()
     const missing = this.#missingBytes(reads)
-    if (missing <= 0) return this.#complete(reads)
+    // The fetch may have lost the targets of its session.
+    if (missing <= 0 || !this.reserve()) return this.#complete(reads)
     this.#wait?.cancel()
     this.#delay(reads, missing)
   }
@@ -406,7 +451,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   #respondThrottled(pauseMs: number): void {
     const { apiVersion, correlationId } = this.#request
     const { sessionId, incremental } = this.#context
-    this.#phase = "ended"
+    this.#end()
     this.#context.release()
     this.#services.sessions.drop(this.#context)
     this.#record(monotonicMicros(), ErrorCode.NONE, undefined)
@@ -435,7 +480,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
 
   #respond(reads: ReadonlyArray<PartitionRead>): void {
     assert(this.#phase === "reading" && this.#deadline === undefined, "a fetch must stop waiting before it responds")
-    this.#phase = "ended"
+    this.#end()
     const { quotas } = this.#services
     const pauseMs = quotas.active.fetch ? this.#throttleMs(reads) : 0
     if (pauseMs > 0) {

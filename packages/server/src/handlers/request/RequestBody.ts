@@ -15,4 +15,5 @@ import type { Request } from "../../network/RequestHandler.ts"
  */
 export const REQUEST_ELEMENTS_MAX = 131_072
 
-export const bodyOf = ({ bytes, start, end }: Request): Reader => new Reader(bytes, start, end, REQUEST_ELEMENTS_MAX)
+export const bodyOf = ({ bytes, start, end }: Pick<Request, "bytes" | "start" | "end">): Reader =>
+  new Reader(bytes, start, end, REQUEST_ELEMENTS_MAX)

@@ -15,9 +15,15 @@ const asked = (topic: string, ...partitions: Array<number>) => ({
     lastFetchedEpoch: -1
   }))
 })
-const make = (slots = 10, targetsMax?: number) => {
+const make = (slots = 10, targetsMax = 1_000_000) => {
   let id = 100
-  return new FetchSessions(slots, 1000, () => ++id, targetsMax)
+  return new FetchSessions(
+    slots,
+    1000,
+    () => ++id,
+    targetsMax,
+    () => false
+  )
 }
 const context = (opened: FetchContext | ErrorCode): FetchContext => {
   assert(typeof opened !== "number", `expected a context, got error ${opened}`)
@@ -35,7 +41,7 @@ describe("FetchSessions", () => {
   })
 
   it("still paces a connection whose partitions are too many to keep, and leaves their room to others", () => {
-    const sessions = make(10, 800)
+    const sessions = make(10, 400)
     const fetch = (connectionId: number, partitions: number) =>
       context(sessions.open(0, -1, [asked("a", ...Array(partitions).keys())], [], false, 0, connectionId))
     const first = fetch(1, 640)
