@@ -1,12 +1,13 @@
 /**
  * The plan for deleting all groups whose ID has a prefix.
  *
- * It must work for 100,000 groups on a node that is short of memory. So it reads only the list of groups, and none of
- * their offsets, and it deletes in batches. It deletes only the groups that it has seen without members. The coordinator
- * rejects a group that has gained one since.
+ * It must work for 100,000 groups on a node that is short of memory. So it reads the offsets only of a few groups, and
+ * it deletes in batches. It deletes only the groups that it has seen without members. The coordinator rejects a group that
+ * has gained one since.
  */
 
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { groupPlaces, logsOfPlaces, progressIn } from "@chronik-effect/client/admin/GroupPositions.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { mayHaveRetryTopic } from "@chronik-effect/client/jobs/JobTopics.ts"
@@ -14,12 +15,15 @@ import { deleteGroupAndRetries } from "@chronik-effect/client/letters/GroupDelet
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
+import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import { requireWhole } from "../engine/Lists.ts"
 import { counted, type Kind, listed, noticesFrom, type PlanEffect, present, warningsFrom } from "../engine/Plan.ts"
 import { GROUP_SENTENCES, moverReason } from "./GroupWarnings.ts"
 
 const GROUPS_PER_REQUEST = 500
+const CHECKED_GROUPS_MAX = 1_000
+const GROUPS_PER_CHECK = 16
 
 /** A broker before Kafka 2.6 lists no state, and decides by itself when it gets the deletion. */
 const STATES_WITHOUT_MEMBERS: ReadonlyArray<string> = ["Empty", "Dead", ""]
@@ -40,6 +44,8 @@ interface Seen {
   readonly active: ReadonlyArray<string>
   readonly topics: ReadonlyArray<string>
   readonly isComplete: boolean
+  /** Whether the idle groups are known to have no unread record. */
+  readonly areCaughtUp: boolean
 }
 
 interface Deletions {
@@ -63,6 +69,21 @@ const SENTENCES: Sentences<PrefixReason> = {
 }
 
 const isShare = ({ groupType }: GroupAdmin.GroupListing): boolean => groupType.toLowerCase() === "share"
+
+/** A share group may have waiting jobs besides its lag. */
+const areCaughtUp = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  groups: Seen["idle"]
+): Effect.fn.Return<boolean, ClientError> {
+  if (groups.length > CHECKED_GROUPS_MAX || groups.some(isShare)) return false
+  const placesOf = ({ groupId }: GroupAdmin.GroupListing) => groupPlaces(client, { groupId, isShare: false }, [])
+  for (const some of chunksOf(groups, GROUPS_PER_CHECK)) {
+    const places = (yield* Effect.forEach(some, placesOf, { concurrency: "unbounded" })).flat()
+    const { positions, hasHiddenTopics } = progressIn(yield* logsOfPlaces(client, places, () => true), places, false)
+    if (hasHiddenTopics || positions.some(({ lag }) => lag !== 0)) return false
+  }
+  return true
+})
 
 function count(deletions: Deletions, group: string, error: ClientError | undefined): void {
   // After a lost response, the retry finds nothing to delete.
@@ -115,10 +136,11 @@ export const deleteGroupsByPrefix: Kind<PrefixChange, Seen, Deletions> = {
       idle,
       active: active.map(({ groupId }) => groupId).sort(),
       topics: topics.flatMap(({ name }) => name ?? []),
-      isComplete
+      isComplete,
+      areCaughtUp: (yield* look({ _tag: "all-offsets" }, areCaughtUp(client, idle))) === true
     }
   }),
-  decide: ({ idle, topics }, { prefix }) => {
+  decide: ({ idle, topics, areCaughtUp }, { prefix }) => {
     const mayHaveRetries = mayHaveRetryTopic(topics)
     const { groups = [], withRetries = [] } = Object.groupBy(idle, (one) =>
       isShare(one) && mayHaveRetries(one.groupId) ? "withRetries" : "groups"
@@ -132,7 +154,7 @@ export const deleteGroupsByPrefix: Kind<PrefixChange, Seen, Deletions> = {
       shown: { prefix },
       effects: present<PlanEffect>([ids.length > 0 && { kind: "offsets", count: ids.length, text }]),
       warnings: [
-        ...warningsFrom(SENTENCES, [ids.length > 0 && { _tag: "offsets-unchecked", groups: ids.length }]),
+        ...warningsFrom(SENTENCES, [!areCaughtUp && { _tag: "offsets-unchecked", groups: ids.length }]),
         ...noticesFrom(SENTENCES, [shareGroups > 0 && { _tag: "share-groups-unchecked", groups: shareGroups }]),
         ...warningsFrom(GROUP_SENTENCES, [ids.map(moverReason).find(Boolean)])
       ],

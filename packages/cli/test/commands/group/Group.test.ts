@@ -155,6 +155,22 @@ describe("group delete", () => {
     expect(again.stderr).toContain("GROUP_ID_NOT_FOUND")
   })
 
+  it("with --prefix, needs a yes only if one of the groups has unread records", async () => {
+    const commit = (id: string, offset: number) =>
+      using((client) => GroupAdmin.setGroupOffsets(client, id, [{ topic: "visits", partition: 0, offset }]))
+    await using((client) => Admin.createTopic(client, { name: "visits", partitions: 1 }))
+    await using((client) =>
+      Effect.flatMap(makeProducer(client), (to) =>
+        to.send("visits", 0, [{ key: null, value: null, timestamp: Date.now() }])
+      )
+    )
+    for (let i = 10; i < 50; i++) await commit(`visit-${i}`, i === 43 ? 0 : 1)
+    const remove = () => commandLine("group", "delete", "--prefix", "visit-", ...at)
+    expect(await remove()).toMatchObject({ code: 1, stderr: expect.stringContaining("only stopped") })
+    await commit("visit-43", 1)
+    expect(await remove()).toMatchObject({ code: 0, stdout: 'Deleted 40 groups with the prefix "visit-".\n' })
+  })
+
   it("with --prefix, shows a short plan, deletes in batches, and skips other groups and those with members", async () => {
     const ids = Array.from({ length: 1_001 }, (_, at) => `req-${String(at).padStart(4, "0")}`)
     const offsets = [{ topic: "requests", partition: 0, offset: 5 }]
