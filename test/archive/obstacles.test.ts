@@ -238,8 +238,8 @@ test.each(["archive", "backup"])("restore from the %s does not wait for an archi
 test("restore warns in its plan if a tiered topic may have to wait for the end of an outage", async () => {
   const location = copyOf(await tieredArchive(), "tiered")
   const store = new MemoryStore("s3://other")
-  store.fault = () => storeFailure("unavailable")
   await using node = await startNode(store)
+  store.fault = () => storeFailure("unavailable")
   await node.failedSync()
   const dryRun = (...flags: Array<string>) => on(node, "restore", location, "--dry-run", ...flags)
   expect((await dryRun()).stderr).toMatch(/tiered orders may have to wait.*\(unavailable\)/)

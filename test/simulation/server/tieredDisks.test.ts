@@ -28,13 +28,13 @@ const play = (nodes: number, steps: (scene: Scene, store: SimObjectStore) => voi
     broker: { "archive.lag.max.ms": "1000", "replica.lag.time.max.ms": "10000" },
     play: (scene) => {
       const store = new SimObjectStore(scene.kernel)
-      store.faults.add(() => "down")
       for (const node of scene.cluster.nodes) {
         node.settings = { archive: LOCATION }
         node.sizes = { ...node.sizes, wal, objectStore: () => store }
         node.hasTimeServer = true
       }
       scene.begin()
+      store.faults.add(() => "down")
       const topic = { name: "t", assignments: [scene.othersThan(0)], configs: CONFIGS }
       scene.ask("the topic", (kafka) => createTopic(kafka, topic))
       steps(scene, store)

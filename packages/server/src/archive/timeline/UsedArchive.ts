@@ -13,19 +13,23 @@ const CHECK_MS = 10_000
 const STORE_WAIT_MS = 30_000
 const RETRY_MS = 500
 
-const awaitTimelines = (store: ObjectStore, isNew: () => boolean): Effect.Effect<ReadonlyArray<unknown>, string> =>
+type Failure = { readonly message: string }
+
+const SILENT: Failure = { message: `The store did not respond within ${STORE_WAIT_MS / 1_000} s.` }
+
+const awaitTimelines = (store: ObjectStore, isNew: () => boolean): Effect.Effect<ReadonlyArray<unknown>, Failure> =>
   Effect.suspend(() => {
-    let cause: string | undefined
-    const note = ({ message }: { readonly message: string }): Effect.Effect<void> => {
-      const isFirst = cause === undefined
-      cause = message
-      return isFirst ? Effect.logWarning(`Waiting for the archive's store. ${message}`) : Effect.void
+    let last = SILENT
+    const note = (failure: Failure): Effect.Effect<void> => {
+      const isFirst = last === SILENT
+      last = failure
+      return isFirst ? Effect.logWarning(`Waiting for the archive's store. ${failure.message}`) : Effect.void
     }
     return readTimelines(store).pipe(
       Effect.tapError(note),
       Effect.retry({ schedule: Schedule.spaced(RETRY_MS), while: isNew }),
       Effect.timeout(STORE_WAIT_MS),
-      Effect.mapError(() => cause ?? `The store did not respond within ${STORE_WAIT_MS / 1_000} s.`)
+      Effect.mapError(() => last)
     )
   })
 
@@ -48,7 +52,7 @@ export const rejectUsedArchive = Effect.fnUntraced(function* (
   if (Result.isFailure(timelines)) {
     const problem =
       `This node has no data, and cannot check whether ${store.location} is the archive of an earlier cluster. ` +
-      `${endSentence(timelines.failure)} Start again when the store can be read.`
+      `${endSentence(timelines.failure.message)} Start again when the store can be read.`
     return yield* new InvalidNodeConfig({ problems: [problem] })
   }
   const check =
