@@ -101,7 +101,7 @@ export const FetchWaitMs: Context.Reference<(request: Request, body: FetchReques
 
 const SESSION_SLOTS = "max.incremental.fetch.session.cache.slots"
 
-export const make = Effect.gen(function* () {
+const makeServices = Effect.gen(function* () {
   const clock = yield* Effect.clockWith(Effect.succeed)
   const config = yield* NodeConfig
   const { broker, archive } = config
@@ -117,7 +117,6 @@ export const make = Effect.gen(function* () {
   )
   const turn = new EventLoopTick()
   const { image } = yield* MetadataStore
-  const waitMs = yield* FetchWaitMs
   const { budget: workBudget } = yield* Wal
   const services: FetchServices = {
     partitions: yield* Partitions,
@@ -144,8 +143,15 @@ export const make = Effect.gen(function* () {
     responseBytesMax: Math.min(broker.integer("fetch.max.bytes"), RESPONSE_BYTES_MAX),
     runFork: (effect) => void Effect.runForkWith(context)(Effect.forkScoped(effect))
   }
+  return services
+})
+
+export const make = Effect.gen(function* () {
+  const services = yield* makeServices
+  const { sessions, nowMs } = services
+  const waitMs = yield* FetchWaitMs
   const parked = new ParkedFetches(services, ({ apiVersion, connection }, { topics }) =>
-    sessions.withoutSession(connection.id, topics, apiVersion >= 13, services.nowMs())
+    sessions.withoutSession(connection.id, topics, apiVersion >= 13, nowMs())
   )
   const handler: HotHandler = {
     api: FetchApi,
@@ -168,7 +174,7 @@ export const make = Effect.gen(function* () {
         body.topics,
         body.forgottenTopicsData,
         version >= 13,
-        monotonicMsOf(clock),
+        nowMs(),
         request.connection.id
       )
       if (typeof opened === "number") {
