@@ -51,11 +51,11 @@ const SHORT_EXPIRATION = [
   "transaction.remove.expired.transaction.cleanup.interval.ms=1000"
 ].flatMap((setting) => ["--set", setting])
 
-/** A consumer comes back to its group, and commits further offsets twice. */
+/** A consumer comes back to its group, commits further offsets, and repeats them. */
 const resumed = (partitions: number, metadata = ""): Bug =>
   Bugs.inTurn(
     Bugs.joinClassic(true),
-    ...[1, 2].map((committedOffset) => Bugs.commit(partitions, { committedOffset, metadata }))
+    ...[1, 1].map((committedOffset) => Bugs.commit(partitions, { committedOffset, metadata }))
   )
 
 const LONG_METADATA = "m".repeat(4_000)

@@ -48,6 +48,9 @@ it("leaked consumers wait without their partitions, and still get records", { ti
   const [count, consumers] = [1_000, 700]
   await using nodes = await start(count)
   const connect = () => Peer.connect(nodes.running[0]!.port)
+  expect(await repeat(nodes, "member", Bugs.joinConsumer(false), { end: consumers })).toMatchObject({
+    accepted: consumers
+  })
   const leaked = await Promise.all(Array.from({ length: consumers }, connect))
   const fetches = Promise.allSettled(leaked.map((peer) => fetchAll(peer, count, 0, TIMEOUT_MS)))
   // The node has room for 65,536 partitions.

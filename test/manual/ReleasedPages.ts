@@ -6,7 +6,7 @@ const NEEDS_YES =
   /chronik-effect topic (alter emails .*--unset import\.source|delete (audit|orders(-trial)? -b \$(SOURCE|TARGET)))(?!.*--yes)/g
 
 /** A start that leaves out the authorizer of the start before it. */
-const DROPS_AUTHORIZER = /serve --data-dir source-data .*--schema-registry-port 18081/
+const DROPS_AUTHORIZER = /serve --data-dir source-data .*--schema-registry-port \d+/
 
 const upgraded = (command: string): string =>
   command.replace(NEEDS_YES, "$& --yes").replace(DROPS_AUTHORIZER, "$& --set authorizer.class.name=")

@@ -239,6 +239,8 @@ export interface Platform {
   readonly memoryBytes: number
   /** The size of the heap. Without it, only `memoryBytes` limits the stored state. */
   readonly heapBytes?: number
+  /** Whether the node rejects new entries while the heap is full. */
+  readonly watchesHeap?: boolean
   readonly descriptors: DescriptorShares | undefined
   /** Overrides of the WAL's sizes, for small logs. */
   readonly wal?: Partial<Omit<WalOptions, "directory" | "durability" | "startBlocks" | "lockLost">>
@@ -271,6 +273,7 @@ export const platformOf = (config: NodeConfigShape): Platform => {
     lastRunMillis: ephemeral ? undefined : lastWriteMillis(`${config.dataDir}/wal`),
     memoryBytes: memoryBytes(),
     heapBytes: heapBytesMax(),
+    watchesHeap: true,
     descriptors: shareDescriptors(openFilesMax())
   }
 }
@@ -446,7 +449,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
     platform.registryPort?.(registry.Port) ?? registry.Port,
     platform.adminPort?.(nodeRef) ?? layerAdminPort(config, nodeRef),
     platform.disk,
-    layerStoredState(config, platform.memoryBytes, platform.heapBytes),
+    layerStoredState(config, platform),
     Deadlines.layer,
     BatchProposer.layer,
     layerPort(config)

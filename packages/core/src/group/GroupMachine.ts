@@ -399,8 +399,13 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   }
 
   #consumerHeartbeat(builder: GroupDecisionBuilder, ticket: Ticket, command: ConsumerHeartbeatCommand): void {
-    const joins = command.memberEpoch === JOIN_EPOCH
-    const problem = joins ? this.#memory.admitMember(command.groupId, command, this.environment.topics()) : undefined
+    const { groupId, memberId, memberEpoch, subscribedTopicNames } = command
+    const subscribes =
+      memberEpoch > 0 && subscribedTopicNames !== null && this.#anyGroup(groupId)?.members.has(memberId)
+    const problem =
+      memberEpoch === JOIN_EPOCH || subscribes
+        ? this.#memory.admitMember(groupId, command, this.environment.topics())
+        : undefined
     if (problem === undefined) this.#consumers.heartbeat(builder, ticket, command)
     else builder.respond(ticket, consumerHeartbeatError(...problem))
   }

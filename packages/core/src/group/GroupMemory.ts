@@ -8,7 +8,7 @@
  * A group counts with at least one ordinary member, so that member can always return. Anything beyond it is growth.
  */
 import { assert, costlyAssertions } from "../base/Assert.ts"
-import { claimOfNewId, type Problem, type Room } from "../memory/MemoryAccount.ts"
+import { asRetriable, claimOfNewId, type Problem, type Room } from "../memory/MemoryAccount.ts"
 import { textBytes } from "../memory/StateKinds.ts"
 import type { ClassicGroup } from "./classic/ClassicGroup.ts"
 import type { JoinProtocol } from "./model/ConsumerRecord.ts"
@@ -26,6 +26,7 @@ const SHARED_BYTES = 10
 
 /** The fields of a member or of a request to join, under any protocol, whose size a client chooses. */
 interface MemberFields {
+  readonly memberId: string
   readonly clientId: string
   readonly groupInstanceId?: string | null
   readonly instanceId?: string | null
@@ -76,6 +77,13 @@ function membersBytes(group: AnyGroup): number {
 
 const excessOf = (membersBytes: number): number => Math.max(0, membersBytes - ORDINARY_MEMBER_BYTES)
 
+function isMemberOf(group: AnyGroup, { memberId, groupInstanceId, instanceId }: MemberFields): boolean {
+  const instance = groupInstanceId ?? instanceId
+  return (
+    group.members.has(memberId) || (group.type !== "share" && instance != null && group.staticMembers.has(instance))
+  )
+}
+
 const groupBytes = (group: AnyGroup): number => emptyGroupBytes(group.groupId) + excessOf(membersBytes(group))
 
 export class GroupMemory {
@@ -102,17 +110,18 @@ export class GroupMemory {
   }
 
   /**
-   * Admits a new member of a classic or consumer group, and the group if the member creates it. With `topics`, a first
-   * member also counts with the partitions that it will get.
+   * Admits a member of a classic or consumer group, and the group if the member creates it. With `topics`, it also admits
+   * the partitions that the member's subscription adds to the group.
    */
   admitMember(groupId: string, member: MemberFields, topics?: TopicsView): Problem | undefined {
     const group = this.#find(groupId)
-    const isFirst = !group?.members.size
-    const subscribed = isFirst ? (member.subscribedTopicNames ?? []) : []
-    const partitions = subscribed.reduce((sum, name) => sum + (topics?.topic(name)?.partitions ?? 0), 0)
-    const bytes = memberBytes(member) + partitions * ASSIGNED_BYTES
+    const known = group?.type === "consumer" ? group.subscribedTopics() : undefined
+    const added = (member.subscribedTopicNames ?? []).filter((name) => !known?.has(name))
+    const partitions = added.reduce((sum, name) => sum + (topics?.topic(name)?.partitions ?? 0), 0)
+    const bytes =
+      (group !== undefined && isMemberOf(group, member) ? 0 : memberBytes(member)) + partitions * ASSIGNED_BYTES
     if (group === undefined) return this.admitGroup(groupId, excessOf(bytes))
-    return this.room.admit("groups", isFirst ? excessOf(bytes) : bytes, "growth")
+    return asRetriable(this.room.admit("groups", group.members.size === 0 ? excessOf(bytes) : bytes, "growth"))
   }
 
   /** Returns the bytes of the groups, without their offsets and delivery states. */

@@ -18,6 +18,8 @@ export interface Standing {
   /** Present if a consumer group has a member there. */
   readonly memberId?: string | undefined
   readonly moves: Moves | undefined
+  /** Whether `moves` has only the last commit, which may have repeated its offset. */
+  readonly lacksMoves?: boolean | undefined
   readonly tenure: KeptTenure | undefined
 }
 
@@ -99,7 +101,8 @@ export function groupStanding(machine: GroupMachine, groupId: string): GroupStan
       if (commit === undefined && !hasMember && tenure === undefined) continue
       const moves = commit && movesOf(offsets!.movesOf(topic, partition)!, Number)
       const committedAtMs = commit?.commitTimestamp ?? 0
-      standings.push({ topic, partition, committed: commit?.offset, committedAtMs, hasMember, memberId, moves, tenure })
+      const [committed, lacksMoves] = [commit?.offset, offsets?.lacksMoves(topic, partition)]
+      standings.push({ topic, partition, committed, committedAtMs, hasMember, memberId, moves, lacksMoves, tenure })
     }
   }
   const [groupState, groupType] = [group?.state ?? "Dead", group?.type ?? "classic"]

@@ -1,6 +1,7 @@
 /** Judges each partition of a group, and adds up the verdicts by topic. */
 import { grouping, visiting, type Work } from "../base/Work.ts"
 import { type Cause, LAG_MIN, type StateReason, stateCause } from "../conditions/GroupConditions.ts"
+import { IDLE_MS } from "../memory/DisplayCache.ts"
 import {
   arrivedUnread,
   type GroupPartitionState,
@@ -58,6 +59,14 @@ export function* judgeAll(
   }
 }
 
+const FROM_MOVES: ReadonlySet<StateTag> = new Set(["advancing", "not-advancing", "no-member"])
+
+/** Without its moves, a group that still commits may advance, or may only repeat its offset. */
+const unlessUntracked = (state: GroupPartitionState, standing: Standing, nowMs: number): GroupPartitionState =>
+  standing.lacksMoves && nowMs - standing.committedAtMs < IDLE_MS && FROM_MOVES.has(state._tag)
+    ? { _tag: "unknown", cause: "no-history" }
+    : state
+
 /** Returns undefined if the partition no longer belongs to the group. */
 export function judge(
   group: GroupStanding,
@@ -71,7 +80,7 @@ export function judge(
   // The log's history gets coarser with time, and starts again after a restart.
   if (tenure !== undefined)
     tenure.unreadMs = committed === undefined ? (tenure.unreadMs ?? arrivedUnread(facts)) : undefined
-  const state = partitionState(facts)
+  const state = unlessUntracked(partitionState(facts), sighting.standing, nowMs)
   if (group.share) return { end: undefined, lag: undefined, ...sighting.position, topic, partition, committed, state }
   if (committed === undefined && !hasMember) {
     // Only a past member ties the partition to the group, which matters if it has left records unread, and not for ever.

@@ -5,7 +5,7 @@
 import { assert } from "../base/Assert.ts"
 
 /** The state of a group looks back on at most this much of its commits. */
-const IDLE_MS = 600_000
+export const IDLE_MS = 600_000
 
 export interface Cached {
   /** Frees the state. The cache has already forgotten it. */
@@ -53,8 +53,7 @@ export class DisplayCache {
     if (bytes > this.#bytesMax) return false
     while (this.#bytes + bytes > this.#bytesMax) {
       const [oldest, { usedMs }] = this.#places.entries().next().value!
-      // A client may choose the time of its commit.
-      if (Math.abs(nowMs - usedMs) < IDLE_MS) return false
+      if (nowMs - usedMs < IDLE_MS) return false
       this.#remove(oldest)
       oldest.drop()
     }

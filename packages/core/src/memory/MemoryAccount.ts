@@ -53,6 +53,10 @@ export type Tenancy = "fixed" | "own" | "inherited"
 
 export type Problem = readonly [errorCode: ErrorCode, message: string]
 
+/** For a member of an established group. Its client would end at POLICY_VIOLATION, although room may return at any time. */
+export const asRetriable = (problem: Problem | undefined): Problem | undefined =>
+  problem && [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, problem[1]]
+
 /** The part of a ledger that a state machine needs. */
 export interface Room {
   /** Holds the bytes until the holder's own measure includes them, or returns why the request must be rejected. */

@@ -6,6 +6,7 @@ import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import { groupStanding } from "../../src/group/GroupStandings.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
 import { defaultConsumerEnvironment } from "../../src/group/state/ConsumerEnvironment.ts"
+import { judge } from "../../src/group/TopicLags.ts"
 import { DisplayCache } from "../../src/memory/DisplayCache.ts"
 import type { Claim } from "../../src/memory/MemoryAccount.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
@@ -14,7 +15,7 @@ import { momentAt } from "../model/Moments.ts"
 import { FakeTopics } from "./consumer/FakeTopics.ts"
 import { defaultGroupConfig } from "./DefaultConfig.ts"
 
-const { NONE, POLICY_VIOLATION } = ErrorCode
+const { COORDINATOR_LOAD_IN_PROGRESS: RETRY, NONE, POLICY_VIOLATION } = ErrorCode
 
 class Coordinator {
   /** The claims that find no room. */
@@ -143,12 +144,8 @@ test.for([
     coordinator.ask(commit("g"))
     const { bytes } = coordinator
     coordinator.full = ["entry", "growth"]
-    expect(coordinator.ask(join("g", 2_000))).toBe(POLICY_VIOLATION)
-    expect([coordinator.ask(first), coordinator.bytes, coordinator.ask(second)]).toEqual([
-      NONE,
-      bytes,
-      POLICY_VIOLATION
-    ])
+    expect(coordinator.ask(join("g", 2_000))).toBe(RETRY)
+    expect([coordinator.ask(first), coordinator.bytes, coordinator.ask(second)]).toEqual([NONE, bytes, RETRY])
   }
 )
 
@@ -158,22 +155,43 @@ test("at the ceiling, a share group gains no second member, and a consumer group
   coordinator.ask(commit("g"))
   coordinator.ask(beat("ShareHeartbeat", "s"))
   coordinator.full = ["entry", "growth"]
-  expect(coordinator.ask({ ...beat("ShareHeartbeat", "s"), memberId: "n" })).toBe(POLICY_VIOLATION)
-  expect(coordinator.ask(beat("ConsumerHeartbeat", "g", 0, ["wide"]))).toBe(POLICY_VIOLATION)
+  expect(coordinator.ask({ ...beat("ShareHeartbeat", "s"), memberId: "n" })).toBe(RETRY)
+  expect(coordinator.ask(beat("ConsumerHeartbeat", "g", 0, ["wide"]))).toBe(RETRY)
   coordinator.full = []
   const { bytes } = coordinator
   expect(coordinator.ask(beat("ConsumerHeartbeat", "g", 0, ["wide"]))).toBe(NONE)
   expect(coordinator.bytes - bytes).toBeGreaterThan(15_000)
 })
 
-test.for([0, 1e6])("with a cache of %d bytes, a repeated commit is no progress", (cacheBytes) => {
+test("at the ceiling, a known member can join again and repeat its subscription, but not add to it", () => {
+  const coordinator = new Coordinator()
+  const fixed = { ...join("static"), groupInstanceId: "i" }
+  for (const first of [fixed, beat("ConsumerHeartbeat", "g")]) coordinator.ask(first)
+  coordinator.full = ["entry", "growth"]
+  const rejoins = [{ ...fixed, uuid: "again" }, beat("ConsumerHeartbeat", "g")]
+  for (const again of rejoins) expect(coordinator.ask(again)).not.toBe(RETRY)
+  const { epoch } = coordinator.machine.consumerGroup("g")!
+  expect(coordinator.ask(beat("ConsumerHeartbeat", "g", epoch, ["t"]))).toBe(NONE)
+  expect(coordinator.ask(beat("ConsumerHeartbeat", "g", epoch, ["t", "u"]))).toBe(RETRY)
+})
+
+test.for([
+  [1e6, 0, "not-advancing"],
+  [0, 0, "unknown"],
+  [0, 600_000, "not-advancing"]
+] as const)("with a cache of %d bytes, %d ms after repeated commits, a group is %s", ([cacheBytes, afterMs, tag]) => {
   const coordinator = new Coordinator(cacheBytes)
-  for (const [nowMs, offset] of [1, 2, 2, 2].entries())
-    Object.assign(coordinator, { nowMs }).ask(commit("g", { offset }))
-  const [{ moves, committedAtMs } = {}] = groupStanding(coordinator.machine, "g")!.standings
-  expect([moves?.lastMs, moves?.secondMs, committedAtMs]).toEqual(
-    [1, cacheBytes === 0 ? undefined : 0, 3].map((ms) => (ms === undefined ? ms : momentAt(ms).stampMs))
-  )
+  for (const offset of [1, 2, 2, 2]) {
+    coordinator.nowMs += 20_000
+    coordinator.ask(commit("g", { offset }))
+  }
+  const group = groupStanding(coordinator.machine, "g")!
+  const history = { startMs: 0, earlierEnd: 9, next: 2, nextMs: 1, stableMs: 1, lastMs: 1 }
+  const sighting = {
+    standing: { ...group.standings[0]!, hasMember: true },
+    found: { start: 0, end: 9, stable: 9, history }
+  }
+  expect(judge(group, sighting, momentAt(coordinator.nowMs + afterMs).stampMs)?.state._tag).toBe(tag)
 })
 
 test("a busy group takes the cache of an idle one, whose offsets and members stay", () => {
@@ -195,7 +213,7 @@ test("at the limit, a share group can use a further topic, but not at the ceilin
   const coordinator = new Coordinator()
   coordinator.ask(beat("ShareHeartbeat", "g"))
   coordinator.full = ["entry", "growth"]
-  expect(coordinator.ask(beat("ShareHeartbeat", "g", 0, ["t", "u"]))).toBe(POLICY_VIOLATION)
+  expect(coordinator.ask(beat("ShareHeartbeat", "g", 0, ["t", "u"]))).toBe(RETRY)
   coordinator.full = ["entry"]
   expect(coordinator.ask(beat("ShareHeartbeat", "g", 0, ["t", "u"]))).toBe(NONE)
 })

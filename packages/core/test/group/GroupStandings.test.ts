@@ -94,6 +94,7 @@ it("a group with offsets alone has a standing wherever it has a real commit in a
         partition: 0,
         committed: 5,
         committedAtMs: 4_000,
+        lacksMoves: false,
         hasMember: false,
         moves: { lastMs: 3_000, secondMs: 1_000, earlier: { offset: 0, atMs: 1_000 } }
       }

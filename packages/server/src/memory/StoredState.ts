@@ -45,18 +45,22 @@ export class StoredState extends Context.Service<StoredState, StoredStateShape>(
   )
 }
 
-/** `heapBytes` is undefined if the node has no heap of its own to measure, as in a simulation. */
+interface Host {
+  readonly memoryBytes: number
+  readonly heapBytes?: number
+  readonly watchesHeap?: boolean
+}
+
 export const layerStoredState = (
   { broker, peers }: NodeConfigShape,
-  memoryBytes: number,
-  heapBytes: number | undefined
+  { memoryBytes, heapBytes = memoryBytes, watchesHeap }: Host
 ): Layer.Layer<StoredState, never, Observability> =>
   Layer.effect(
     StoredState,
     Effect.gen(function* () {
       const runFork = Effect.runForkWith(yield* Effect.context())
       const clock = yield* Clock.Clock
-      const budget = divideHeap(memoryBytes, heapBytes ?? memoryBytes, peers !== undefined)
+      const budget = divideHeap(memoryBytes, heapBytes, peers !== undefined)
       const limitBytes = broker.integer(LIMIT_CONFIG) || budget.limitBytes
       const quietUntil = new Map<StateKind, number>()
       // The responses to a join, a commit and InitProducerId have no field for a message.
@@ -67,7 +71,7 @@ export const layerStoredState = (
         const request = caller === undefined ? "a request" : `a request from ${callerText(caller)}`
         runFork(Effect.logWarning(`Rejected ${request}. ${fullMessage(kind, "this node", limitBytes)}`))
       }
-      const isHeapFull = heapBytes === undefined ? undefined : yield* watchHeap(budget.reachableBytes)
+      const isHeapFull = watchesHeap ? yield* watchHeap(budget.reachableBytes) : undefined
       return makeStoredState({ ...budget, limitBytes, isHeapFull, onRejected })
     })
   )

@@ -35,6 +35,8 @@ export function withTestConfigs(values: NodeConfigValues, isStrict: boolean): No
 
 export const testPlatformOf = (config: NodeConfigShape): Platform => ({
   ...platformOf(config),
+  // The heap is the test's.
+  watchesHeap: false,
   // A test may close its broker while clients still wait for a Fetch or a JoinGroup.
   shutdown: { drainMs: 5, lingerMs: 5 }
 })

@@ -90,7 +90,7 @@ const updateMember = (
   const topics = topicsOf(table, members)
   let missing = 0
   for (const { topicId, partitions } of topics) missing += partitions - (existing?.topics.get(topicId)?.size ?? 0)
-  const problem = subscriptionsProblem(members) ?? table.admit(groupId, missing, before === undefined)
+  const problem = subscriptionsProblem(members) ?? table.admitMember(groupId, missing, before === undefined)
   if (problem !== undefined) return problem
 
   if (!isSame) table.write(builder, { _tag: "ShareMember", groupId, memberId, value })

@@ -7,7 +7,7 @@
 
 import { assert } from "../../base/Assert.ts"
 import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
-import type { Room } from "../../memory/MemoryAccount.ts"
+import { asRetriable, type Room } from "../../memory/MemoryAccount.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { emptyGroupBytes, ORDINARY_MEMBER_BYTES, SHARE_GROUP_ID_LENGTH_MAX } from "../model/GroupConfig.ts"
@@ -80,10 +80,17 @@ export class ShareTable {
     return [ErrorCode.INVALID_GROUP_ID, `A share group's id can have up to ${SHARE_GROUP_ID_LENGTH_MAX} characters.`]
   }
 
-  /** Admits the state of `count` more partitions, a further member if one `joins`, and the group if it is new. */
-  admit(groupId: string, count: number, joins = false): Problem | undefined {
-    const bytes =
-      count * PARTITION_BYTES + (joins && this.groups.get(groupId)?.members.size ? ORDINARY_MEMBER_BYTES : 0)
+  /** Admits a member's growth: the member if it `joins` beside others, and the state of `count` more partitions. */
+  admitMember(groupId: string, count: number, joins: boolean): Problem | undefined {
+    const group = this.groups.get(groupId)
+    if (group === undefined) return this.admit(groupId, count)
+    const bytes = count * PARTITION_BYTES + (joins && group.members.size > 0 ? ORDINARY_MEMBER_BYTES : 0)
+    return asRetriable(this.#room.admit("share_partitions", bytes, "growth"))
+  }
+
+  /** Admits the state of `count` more partitions, and the group if it is new. */
+  admit(groupId: string, count: number): Problem | undefined {
+    const bytes = count * PARTITION_BYTES
     if (this.groups.has(groupId)) return this.#room.admit("share_partitions", bytes, "growth")
     const groupBytes = emptyGroupBytes(groupId)
     return this.#room.admit(bytes > groupBytes ? "share_partitions" : "share_groups", groupBytes + bytes, "entry")

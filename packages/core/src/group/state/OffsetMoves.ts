@@ -2,7 +2,7 @@
 import type { Cached } from "../../memory/DisplayCache.ts"
 import type { Room } from "../../memory/MemoryAccount.ts"
 import type { CommittedOffset } from "../model/GroupRecord.ts"
-import { type MoveLog, movedTo } from "./Moves.ts"
+import { firstMove, type MoveLog, movedTo } from "./Moves.ts"
 
 const TOPIC_BYTES = 400
 const LOG_BYTES = 200
@@ -11,6 +11,8 @@ export class OffsetMoves implements Cached {
   readonly #room: Room
   #topics: Map<string, Map<number, MoveLog<number>>> | undefined
   #bytes = 0
+  /** Whether the cache has rejected a log since it last took one. */
+  #isRejected = false
 
   constructor(room: Room) {
     this.#room = room
@@ -20,14 +22,20 @@ export class OffsetMoves implements Cached {
     return this.#topics?.get(topic)?.get(partition)
   }
 
-  /** `first` returns the log of a partition that has none. */
-  add(topic: string, partition: number, first: () => MoveLog<number>, commit: CommittedOffset): void {
+  lacks(topic: string, partition: number): boolean {
+    return this.#isRejected && this.get(topic, partition) === undefined
+  }
+
+  add(topic: string, partition: number, before: CommittedOffset, commit: CommittedOffset): void {
     const logs = this.#topics?.get(topic)
     const log = logs?.get(partition)
     const bytes = this.#bytes + (logs === undefined ? TOPIC_BYTES : 0) + (log === undefined ? LOG_BYTES : 0)
-    if (!this.#room.keep(this, bytes, commit.commitTimestamp)) return
+    const isKept = this.#room.keep(this, bytes, commit.commitTimestamp)
+    if (log === undefined) this.#isRejected = !isKept
+    if (!isKept) return
     this.#bytes = bytes
-    const next = movedTo(log ?? first(), commit.offset, commit.commitTimestamp)
+    const last = log ?? firstMove(before.offset, before.commitTimestamp)
+    const next = commit.offset === before.offset ? last : movedTo(last, commit.offset, commit.commitTimestamp)
     this.#topics ??= new Map()
     if (logs === undefined) this.#topics.set(topic, new Map([[partition, next]]))
     else logs.set(partition, next)

@@ -41,14 +41,8 @@ export interface OffsetMemory {
   readonly room: Room
 }
 
-/** A commit that repeats its offset carries the time at which the offset last changed. */
-type KeptOffset = CommittedOffset & { readonly movedMs?: number }
-
-const firstMoveOf = ({ offset, commitTimestamp, movedMs = commitTimestamp }: KeptOffset): MoveLog<number> =>
-  firstMove(offset, movedMs)
-
 const TOPIC_BYTES = 250
-const OFFSET_BYTES = 130
+const OFFSET_BYTES = 110
 /** What an offset takes besides while its transaction is open. */
 const PENDING_BYTES = 300
 /** A commit may always replace an offset's metadata with this many characters. */
@@ -61,8 +55,8 @@ const pendingBytes = (pending: PendingOffset | undefined): number =>
   pending === undefined ? 0 : PENDING_BYTES + offsetBytes(pending.value)
 
 export class OffsetTable {
-  readonly #topics = new Map<string, Map<number, KeptOffset>>()
-  /** Undefined until an offset changes. */
+  readonly #topics = new Map<string, Map<number, CommittedOffset>>()
+  /** Undefined until a partition gets its second commit. */
   #moves: OffsetMoves | undefined
   /** producerId → the pending offsets of its open transaction, by key. */
   readonly #open = new Map<number, Map<string, PendingOffset>>()
@@ -112,24 +106,26 @@ export class OffsetTable {
   /** Returns the changes of a committed offset. A commit that repeats the offset is none. */
   movesOf(topic: string, partition: number): MoveLog<number> | undefined {
     const commit = this.get(topic, partition)
-    return commit && (this.#moves?.get(topic, partition) ?? firstMoveOf(commit))
+    return commit && (this.#moves?.get(topic, partition) ?? firstMove(commit.offset, commit.commitTimestamp))
   }
 
-  /** Returns the offset to keep. */
-  #noteMove(topic: string, partition: number, before: KeptOffset, value: CommittedOffset | null): KeptOffset | null {
-    if (value?.offset === before.offset) return { movedMs: before.movedMs ?? before.commitTimestamp, ...value }
+  /** Whether the cache has had no room for the partition's moves, so that `movesOf` knows only its last commit. */
+  lacksMoves(topic: string, partition: number): boolean {
+    return this.#moves?.lacks(topic, partition) === true
+  }
+
+  #noteMove(topic: string, partition: number, before: CommittedOffset, value: CommittedOffset | null): void {
     if (value === null || value.offset < before.offset) this.#moves?.delete(topic, partition, before.commitTimestamp)
     else {
       this.#moves ??= new OffsetMoves(this.#memory.room)
-      this.#moves.add(topic, partition, () => firstMoveOf(before), value)
+      this.#moves.add(topic, partition, before, value)
     }
-    return value
   }
 
-  #put(topic: string, partition: number, commit: CommittedOffset | null): void {
+  #put(topic: string, partition: number, value: CommittedOffset | null): void {
     const partitions = this.#topics.get(topic)
     const before = partitions?.get(partition)
-    const value = before === undefined ? commit : this.#noteMove(topic, partition, before, commit)
+    if (before !== undefined) this.#noteMove(topic, partition, before, value)
     this.#memory.bytes -= offsetBytes(before) + this.#topics.size * TOPIC_BYTES
     if (value !== null) {
       if (partitions === undefined) this.#topics.set(topic, new Map([[partition, value]]))

@@ -407,6 +407,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
       Effect.catchCause((cause) =>
         Effect.map(logAssertion(cause), () => {
           if (this.#request.connection.isOpen) this.#fail(Cause.pretty(cause))
+          else this.#end()
         })
       )
     )
