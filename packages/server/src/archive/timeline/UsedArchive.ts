@@ -17,7 +17,7 @@ type Failure = { readonly message: string }
 
 const SILENT: Failure = { message: `The store did not respond within ${STORE_WAIT_MS / 1_000} s.` }
 
-const awaitTimelines = (store: ObjectStore, isNew: () => boolean): Effect.Effect<ReadonlyArray<unknown>, Failure> =>
+const awaitTimelines = (store: ObjectStore): Effect.Effect<ReadonlyArray<unknown>, Failure> =>
   Effect.suspend(() => {
     let last = SILENT
     const note = (failure: Failure): Effect.Effect<void> => {
@@ -27,7 +27,7 @@ const awaitTimelines = (store: ObjectStore, isNew: () => boolean): Effect.Effect
     }
     return readTimelines(store).pipe(
       Effect.tapError(note),
-      Effect.retry({ schedule: Schedule.spaced(RETRY_MS), while: isNew }),
+      Effect.retry(Schedule.spaced(RETRY_MS)),
       Effect.timeout(STORE_WAIT_MS),
       Effect.mapError(() => last)
     )
@@ -38,13 +38,18 @@ export const rejectUsedArchive = Effect.fnUntraced(function* (
   store: ObjectStore
 ): Effect.fn.Return<void, InvalidNodeConfig, NodeConfig | MetadataStore> {
   const { restore, dataDir, durability } = yield* NodeConfig
-  const { image, shared } = yield* MetadataStore
+  const { image, shared, awaitOffset } = yield* MetadataStore
   const isNew = (): boolean =>
     HashMap.isEmpty(image().fields.topicsByName) &&
     VARIABLES.ownership.keys(image()).length === 0 &&
     !VARIABLES.restorePlan.isSet(image())
   if (restore !== undefined || !isNew()) return
-  const timelines = yield* Effect.result(awaitTimelines(store, isNew))
+  // Once the other nodes have begun, this one may lead partitions, whose clients must not wait for the store.
+  const begun = Effect.gen(function* () {
+    while (isNew()) yield* awaitOffset(image().offset + 1)
+    return []
+  })
+  const timelines = yield* Effect.result(Effect.raceFirst(awaitTimelines(store), begun))
   if (Result.isSuccess(timelines) && timelines.success.length === 0) return
   // Another node of a new cluster may have begun the archive meanwhile.
   if (shared !== undefined && !(yield* shared.awaitCurrent(CHECK_MS))) return
