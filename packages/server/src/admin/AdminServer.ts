@@ -18,11 +18,11 @@ import { LOGIN_HEADER } from "@chronik-effect/core/admin/Headers.ts"
 import { INSPECT } from "@chronik-effect/core/admin/Needs.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
-import { Cause, Context, Effect, Fiber, type Scope } from "effect"
+import { Cause, Context, Effect, Fiber, identity, type Scope } from "effect"
 import * as HttpMiddleware from "effect/http/HttpMiddleware"
 import * as HttpRouter from "effect/http/HttpRouter"
 import { HttpServerRequest } from "effect/http/HttpServerRequest"
-import type { HttpServerResponse } from "effect/http/HttpServerResponse"
+import { type HttpServerResponse, setHeader } from "effect/http/HttpServerResponse"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { LoadServer } from "../io/http/HttpPort.ts"
 import { clientHostOf, type RequestsInProgress, serveHttp } from "../io/http/HttpServer.ts"
@@ -122,7 +122,8 @@ export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef, moreCalls?: C
     return yield* serveHttp(
       router.pipe(
         Effect.catch(() => notFound),
-        Effect.catchDefect(reportDefect)
+        Effect.catchDefect(reportDefect),
+        Effect.map(moreCalls === undefined ? identity : closing)
       )
     )
   }).pipe(
@@ -130,6 +131,9 @@ export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef, moreCalls?: C
     // An admin call gets its span from the RPC server. Spans for probes and scrapes would bury those.
     Effect.provideService(HttpMiddleware.TracerDisabledWhen, () => true)
   )
+
+/** For tests. Before `fetch` reuses a connection, it waits for a timer, which fake timers hold. */
+const closing = setHeader("connection", "close")
 
 const withFaults = (response: ReturnType<Handler>) =>
   Effect.catch(response, (failure) => Effect.succeed(replyWithFault(failure)))
