@@ -26,7 +26,6 @@ const SHARED_BYTES = 10
 
 /** The fields of a member or of a request to join, under any protocol, whose size a client chooses. */
 interface MemberFields {
-  readonly memberId: string
   readonly clientId: string
   readonly groupInstanceId?: string | null
   readonly instanceId?: string | null
@@ -37,6 +36,8 @@ interface MemberFields {
   readonly classic?: { readonly supportedProtocols: ReadonlyArray<JoinProtocol> } | null
   readonly assignment?: Uint8Array
 }
+
+type Joiner = MemberFields & { readonly memberId: string }
 
 const namesBytes = (names: ReadonlyArray<string>): number =>
   names.reduce((sum, name) => sum + NAME_BYTES + name.length, 0)
@@ -77,7 +78,7 @@ function membersBytes(group: AnyGroup): number {
 
 const excessOf = (membersBytes: number): number => Math.max(0, membersBytes - ORDINARY_MEMBER_BYTES)
 
-function isMemberOf(group: AnyGroup, { memberId, groupInstanceId, instanceId }: MemberFields): boolean {
+function isMemberOf(group: AnyGroup, { memberId, groupInstanceId, instanceId }: Joiner): boolean {
   const instance = groupInstanceId ?? instanceId
   return (
     group.members.has(memberId) || (group.type !== "share" && instance != null && group.staticMembers.has(instance))
@@ -113,7 +114,7 @@ export class GroupMemory {
    * Admits a member of a classic or consumer group, and the group if the member creates it. With `topics`, it also admits
    * the partitions that the member's subscription adds to the group.
    */
-  admitMember(groupId: string, member: MemberFields, topics?: TopicsView): Problem | undefined {
+  admitMember(groupId: string, member: Joiner, topics?: TopicsView): Problem | undefined {
     const group = this.#find(groupId)
     const known = group?.type === "consumer" ? group.subscribedTopics() : undefined
     const added = (member.subscribedTopicNames ?? []).filter((name) => !known?.has(name))
