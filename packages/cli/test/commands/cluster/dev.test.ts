@@ -2,14 +2,16 @@
  * `cluster dev` as a user runs it: three real processes in one terminal, and commands from another.
  */
 import { once } from "node:events"
+import { rmSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { DevCluster, PATIENCE_MS } from "../../../../../test/support/cluster/DevCluster.ts"
 import { isFree } from "../../../../../test/support/Ports.ts"
+import { untilSuccess } from "../../../../../test/support/Until.ts"
 
 let cluster: DevCluster
 beforeAll(async () => {
-  // A file cannot hold an archive.
-  cluster = await DevCluster.start({ flags: ["--archive", "node-1.log"] })
+  cluster = await DevCluster.start({ flags: ["--archive", "kept", "--set", "archive.lag.max.ms=1000"] })
 }, PATIENCE_MS)
 afterAll(() => cluster.dispose(), PATIENCE_MS)
 
@@ -20,11 +22,18 @@ describe("cluster dev", { timeout: PATIENCE_MS }, () => {
   })
 
   it("shows the nodes' warnings about the archive", async () => {
-    await expect.poll(() => cluster.shown).toMatch(/warning: The archive is falling behind.*path of a directory/)
+    const archive = join(cluster.directory, "kept")
+    // A file cannot hold an archive. A node may create the directory again between these two steps.
+    await untilSuccess(async () => {
+      rmSync(archive, { recursive: true, force: true })
+      writeFileSync(archive, "")
+    })
+    expect(await cluster.run("topic", "create", "orders", "-b", `127.0.0.1:${cluster.port}`)).toMatchObject({ code: 0 })
+    await expect.poll(() => cluster.shown).toMatch(/warning: The archive is falling behind/)
   })
 
   it("says where a relative archive is", () => {
-    expect(cluster.shown).toMatch(/--archive is relative to the cluster's directory, so it means \/\S+\/node-1\.log\./)
+    expect(cluster.shown).toMatch(/--archive is relative to the cluster's directory, so it means \/\S+\/kept\./)
   })
 
   it("makes the checks of an order in a dry run, and leaves the node alone", async () => {
