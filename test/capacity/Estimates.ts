@@ -1,6 +1,6 @@
 /** Compares a node's estimate of each kind of entry with the growth of its live heap. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { createTopic, PARTITIONS, repeat, TOPIC, withRetries } from "./Bugs.ts"
+import { commit, createTopic, inTurn, PARTITIONS, repeat, TOPIC, withRetries } from "./Bugs.ts"
 import { KINDS, type ROWS } from "./Kinds.ts"
 import { SmallNodes } from "./SmallNodes.ts"
 
@@ -13,6 +13,10 @@ export const startMeasured = async (count: 1 | 3): Promise<SmallNodes> => {
   if (errorCode !== ErrorCode.NONE) throw new Error(`Cannot create the topic: ${errorCode}`)
   return nodes
 }
+
+/** The cache for displays has a fixed size of 32 MiB here, and belongs to no entry. Each of these groups takes 10 kB of it. */
+const fillCache = (nodes: SmallNodes) =>
+  repeat(nodes, "cached", inTurn(commit(PARTITIONS), commit(PARTITIONS)), { end: 3_500 * nodes.running.length })
 
 const totals = async (nodes: SmallNodes): Promise<{ readonly estimated: number; readonly measured: number }> => {
   let [estimated, measured] = [0, 0]
@@ -30,6 +34,7 @@ export const bytesPerEntry = async (
   nodes: SmallNodes,
   { kind, label, bug, sample }: (typeof ROWS)[number]
 ): Promise<{ readonly estimated: number; readonly measured: number }> => {
+  if (kind.endsWith("groups") || kind === "share_partitions") await fillCache(nodes)
   const first = Math.ceil(sample / 5)
   await repeat(nodes, label, bug, { end: first })
   const before = await totals(nodes)

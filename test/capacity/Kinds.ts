@@ -60,7 +60,7 @@ const resumed = (partitions: number, metadata = ""): Bug =>
 
 const LONG_METADATA = "m".repeat(4_000)
 /** A group counts with one member, which these groups lack. */
-const WITHOUT_MEMBER = 1.5
+const WITHOUT_MEMBER = 1.7
 
 const written = (partitions: number): Bug => Bugs.inTurn(Bugs.createTopic(partitions), Bugs.write(partitions))
 
