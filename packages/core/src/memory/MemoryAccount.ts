@@ -123,7 +123,7 @@ export class Ledger implements Room {
         return [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, "The node is still loading its stored state."]
       case "full":
         account.noteRejected(kind, this.caller)
-        return [ErrorCode.POLICY_VIOLATION, fullMessage(kind, "the node", account.limitBytes)]
+        return [ErrorCode.POLICY_VIOLATION, account.fullMessage(kind, "the node")]
       default:
         return unreachable(verdict)
     }
@@ -188,6 +188,15 @@ export class MemoryAccount {
 
   get isHeapFull(): boolean {
     return this.#options.isHeapFull?.() === true
+  }
+
+  /** Returns why this node has no room. A higher limit does not help a full heap. */
+  fullMessage(kind: StateKind, node: string): string {
+    if (!this.isHeapFull) return fullMessage(kind, node, this.limitBytes)
+    return (
+      `There is no room for more ${STATE_KINDS[kind].noun}, because the heap of ${node} is nearly full. ` +
+      'Run "chronik-effect doctor". Delete what is unused, or give the node more memory.'
+    )
   }
 
   /** What entries may still take. It is negative above the limit. */

@@ -142,14 +142,15 @@ export class MetadataMemory {
 
   /** Returns why the addition does not fit, or `STILL_LOADING`, or undefined if it fits. It changes nothing. */
   problem(image: MetadataImage, { kind, claim, footprint }: Addition): Rejected | undefined {
-    const rejection = (node: number, limitBytes?: number): Rejected => ({
+    const rejection = (node: number): Rejected => ({
       _tag: "Rejected",
       errorCode: ErrorCode.POLICY_VIOLATION,
-      message: fullMessage(kind, `node ${node}`, limitBytes)
+      message:
+        node === this.#nodeId ? this.#account.fullMessage(kind, `node ${node}`) : fullMessage(kind, `node ${node}`)
     })
     const bytes = footprint.bytesOn(this.#nodeId, this.#images)
     const verdict = this.#account.judge(bytes, claim, "fixed")
-    if (verdict === "full") return rejection(this.#nodeId, this.#account.limitBytes)
+    if (verdict === "full") return rejection(this.#nodeId)
     if (verdict === "loading") return STILL_LOADING
     if (claim === "growth") return undefined
     for (const { nodeId, fenced } of image.brokers.values()) {

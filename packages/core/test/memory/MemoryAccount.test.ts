@@ -84,6 +84,7 @@ test("while the heap is full, nothing fits, and the node reports no room", () =>
   const state = () => [account.judge(1, "entry", "fixed"), account.judge(1, "growth", "fixed"), account.freeBytes]
   expect(state()).toEqual(["full", "full", 0])
   expect(account.judge(0, "growth", "fixed")).toBe("fits")
+  expect(account.open().admit("groups", 1, "entry")?.[1]).toContain("because the heap of the node is nearly full")
   isFull = false
   expect(state()).toEqual(["fits", "fits", 1_000])
 })

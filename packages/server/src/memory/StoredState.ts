@@ -1,7 +1,6 @@
 /** The node's `MemoryAccount`, with the limit that follows from its memory, and the log line about its rejections. */
 import {
   type AccountOptions,
-  fullMessage,
   type Ledger,
   LIMIT_CONFIG,
   MemoryAccount,
@@ -69,9 +68,10 @@ export const layerStoredState = (
         if (nowMs < (quietUntil.get(kind) ?? 0)) return
         quietUntil.set(kind, nowMs + LOG_INTERVAL_MS)
         const request = caller === undefined ? "a request" : `a request from ${callerText(caller)}`
-        runFork(Effect.logWarning(`Rejected ${request}. ${fullMessage(kind, "this node", limitBytes)}`))
+        runFork(Effect.logWarning(`Rejected ${request}. ${stored.account.fullMessage(kind, "this node")}`))
       }
       const isHeapFull = watchesHeap ? yield* watchHeap(budget.reachableBytes) : undefined
-      return makeStoredState({ ...budget, limitBytes, isHeapFull, onRejected })
+      const stored = makeStoredState({ ...budget, limitBytes, isHeapFull, onRejected })
+      return stored
     })
   )

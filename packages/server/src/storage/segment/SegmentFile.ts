@@ -199,7 +199,7 @@ export class SegmentFile {
     }
   }
 
-  /** Whoever marks bytes as written or verified must first report their empty batches. */
+  /** Call it for each empty batch before its bytes are marked as written or verified. */
   markEmptyBatch(position: number): void {
     this.#lastEmptyAt = Math.max(this.#lastEmptyAt, position)
   }
