@@ -6,6 +6,7 @@
  *   --before CHECKOUT           also measures another built checkout, and prints the ratios
  *   --only calls,instructions   `calls` counts system calls and heap bytes in seconds. `instructions` takes minutes
  *   --nodes 1,3
+ *   --fetch                     also delivers each record to a consumer that waits for it
  *   --port PORT                 the first of six ports for the nodes. Default: any free ports
  */
 import { execFileSync } from "node:child_process"
@@ -20,7 +21,7 @@ import { buildBundle, succeeds } from "../Host.ts"
 import { listOf, positive } from "../PeerOptions.ts"
 import { type Counts, METERS, type Meter } from "./Meters.ts"
 import { untilAsleep } from "./Processes.ts"
-import { checkResponse, PARTITIONS, requestsOfRound, TOPIC } from "./Round.ts"
+import { checkFetched, checkResponse, fetchesOfRound, PARTITIONS, requestsOfRound, TOPIC } from "./Round.ts"
 
 const WARM_UP_ROUNDS = 500
 const ROUNDS = 100
@@ -36,6 +37,7 @@ const { values } = parseArgs({
     before: { type: "string" },
     only: { type: "string", default: Object.keys(METERS).join() },
     nodes: { type: "string", default: "1,3" },
+    fetch: { type: "boolean" },
     port: { type: "string" }
   }
 })
@@ -66,16 +68,31 @@ function advanceClock(): void {
   control(0, nowMs)
 }
 
-async function play({ pids }: Candidate, peers: ReadonlyArray<Peer>, rounds: number): Promise<void> {
+interface Clients {
+  readonly peers: ReadonlyArray<Peer>
+  readonly consumers: ReadonlyArray<Peer>
+  offset: number
+}
+
+async function play({ pids }: Candidate, clients: Clients, rounds: number): Promise<void> {
+  const { peers, consumers } = clients
   const requests = requestsOfRound(nowMs)
   const ifStuck = setInterval(advanceClock, STUCK_STEP_MS)
   for (let round = 0; round < rounds; round++) {
+    if (consumers.length > 0) {
+      const fetches = fetchesOfRound(clients.offset++)
+      hold(true)
+      for (const [i, consumer] of consumers.entries()) consumer.send(fetches[i]!)
+      hold(false)
+      await untilAsleep(pids)
+    }
     // The leader must find all requests in one poll. Otherwise, the scheduler would decide the size of a group commit.
     hold(true)
     advanceClock()
     for (const [i, peer] of peers.entries()) peer.send(requests[i]!)
     hold(false)
     for (const peer of peers) checkResponse(await peer.frame())
+    for (const consumer of consumers) checkFetched(await consumer.frame())
     await untilAsleep(pids)
     ifStuck.refresh()
   }
@@ -95,13 +112,18 @@ async function measure(build: Build, nodes: number, meter: Meter): Promise<Count
   const ticking = setInterval(advanceClock, START_STEP_MS)
   const candidate = await startOurs(folder, nodes, { settings: {}, launcher, firstPort }, build)
   await createTopics(candidate, [[TOPIC, PARTITIONS]])
-  const peers = await Promise.all(Array.from({ length: PARTITIONS }, () => Peer.connect(candidate.port)))
+  const connect = (length: number) => Promise.all(Array.from({ length }, () => Peer.connect(candidate.port)))
+  const clients = {
+    peers: await connect(PARTITIONS),
+    consumers: await connect(values.fetch ? PARTITIONS : 0),
+    offset: 0
+  }
   // The first records may have to wait until the leader probes its followers again.
-  await play(candidate, peers, 1)
+  await play(candidate, clients, 1)
   clearInterval(ticking)
-  await play(candidate, peers, WARM_UP_ROUNDS)
+  await play(candidate, clients, WARM_UP_ROUNDS)
   const stops = await Promise.all(candidate.pids.map((pid) => meter.start(pid, folder)))
-  await play(candidate, peers, ROUNDS)
+  await play(candidate, clients, ROUNDS)
   const counts = await Promise.all(stops.map((stop) => stop()))
   await candidate.stop()
   return counts.flat()
