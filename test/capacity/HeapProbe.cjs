@@ -14,10 +14,12 @@ if (isMainThread) {
   })
 }
 
-// Plants a kind of state that no estimate knows: each group of the bug "uncounted" holds 100 kB more.
+// Plants a kind of state that no estimate knows: each group of the bug "uncounted" holds about 100 kB more.
+// Small objects fill the heap's pages. Two large ones leave a third of a page unused.
+const doubles = (length) => new Array(length).fill(0.5)
 const { set } = Map.prototype
 Map.prototype.set = function (key, value) {
   if (value?.offsets !== undefined && typeof key === "string" && key.startsWith("bug-uncounted"))
-    value.ballast = Array.from({ length: 10 }, () => new Array(1_250).fill(0.5))
+    value.ballast = key.includes("large") ? doubles(11_000) : Array.from({ length: 10 }, () => doubles(1_250))
   return set.call(this, key, value)
 }

@@ -87,35 +87,39 @@ it("leaked consumers wait without their partitions, and still get records", { ti
   await Promise.all(waiting)
 })
 
-it("a kind that no estimate counts is rejected once the heap is full", { timeout: TIMEOUT_MS }, async () => {
-  await using nodes = await start(PARTITIONS)
-  const established = Bugs.inTurn(Bugs.joinClassic(true), Bugs.commit(PARTITIONS), (all) =>
-    Bugs.write(PARTITIONS)(all, TOPIC)
-  )
-  expect(await withRetries(established, nodes, "billing")).toEqual({ errorCode: NONE })
-  // `HeapProbe.cjs` makes each of these groups hold 100 kB.
-  const { accepted, rejection } = await repeat(nodes, "uncounted", Bugs.commit(1))
-  expect(rejection).toMatchObject({ errorCode: ErrorCode.POLICY_VIOLATION })
-  expect(accepted).toBeGreaterThan(1_500)
-  expect((await nodes.ratios(nodes.running[0]!)).memory).toBeLessThan(0.1)
-  expect((await nodes.command("doctor")).stdout).toContain("after a garbage collection")
+it.for(["small", "large"])(
+  "%s objects that no estimate counts are rejected in time",
+  { timeout: TIMEOUT_MS },
+  async (size) => {
+    await using nodes = await start(PARTITIONS)
+    const established = Bugs.inTurn(Bugs.joinClassic(true), Bugs.commit(PARTITIONS), (all) =>
+      Bugs.write(PARTITIONS)(all, TOPIC)
+    )
+    expect(await withRetries(established, nodes, "billing")).toEqual({ errorCode: NONE })
+    // `HeapProbe.cjs` makes each of these groups hold about 100 kB.
+    const { accepted, rejection } = await repeat(nodes, `uncounted-${size}`, Bugs.commit(1))
+    expect(rejection).toMatchObject({ errorCode: ErrorCode.POLICY_VIOLATION })
+    expect(accepted).toBeGreaterThan(size === "small" ? 1_500 : 1_200)
+    expect((await nodes.ratios(nodes.running[0]!)).memory).toBeLessThan(0.1)
+    expect((await nodes.command("doctor")).stdout).toContain("after a garbage collection")
 
-  expect(await withRetries(established, nodes, "billing")).toEqual({ errorCode: NONE })
-  expect(await withRetries(Bugs.createTopic(1), nodes, "new")).toMatchObject({
-    errorCode: ErrorCode.POLICY_VIOLATION
-  })
-  using peer = await Peer.connect(nodes.running[0]!.port)
-  const session = { groupId: "workers", memberId: "AAAAAAAAAAAAAAAAAAAAAQ", shareSessionEpoch: 0 }
-  expect(await peer.call(ShareFetchApi, 1, session)).toMatchObject({
-    errorCode: ErrorCode.SHARE_SESSION_LIMIT_REACHED
-  })
-  expect(await fetchAll(peer, PARTITIONS, 0, 0)).toBe(PARTITIONS)
-  const waiting = fetchAll(peer, PARTITIONS, 2, TIMEOUT_MS)
-  await untilSuccess(async () => expect(await inFlight(nodes)).toContain(PARKED))
-  peer[Symbol.dispose]()
-  await Promise.allSettled([waiting])
+    expect(await withRetries(established, nodes, "billing")).toEqual({ errorCode: NONE })
+    expect(await withRetries(Bugs.createTopic(1), nodes, "new")).toMatchObject({
+      errorCode: ErrorCode.POLICY_VIOLATION
+    })
+    using peer = await Peer.connect(nodes.running[0]!.port)
+    const session = { groupId: "workers", memberId: "AAAAAAAAAAAAAAAAAAAAAQ", shareSessionEpoch: 0 }
+    expect(await peer.call(ShareFetchApi, 1, session)).toMatchObject({
+      errorCode: ErrorCode.SHARE_SESSION_LIMIT_REACHED
+    })
+    expect(await fetchAll(peer, PARTITIONS, 0, 0)).toBe(PARTITIONS)
+    const waiting = fetchAll(peer, PARTITIONS, 2, TIMEOUT_MS)
+    await untilSuccess(async () => expect(await inFlight(nodes)).toContain(PARKED))
+    peer[Symbol.dispose]()
+    await Promise.allSettled([waiting])
 
-  expect(await nodes.command("group", "delete", "--prefix", PREFIX, "--yes")).toMatchObject({ code: 0 })
-  await untilSuccess(async () => expect(await Bugs.commit(1)(nodes, "new")).toMatchObject({ errorCode: NONE }))
-  expect((await nodes.command("doctor")).stdout).not.toContain("after a garbage collection")
-})
+    expect(await nodes.command("group", "delete", "--prefix", PREFIX, "--yes")).toMatchObject({ code: 0 })
+    await untilSuccess(async () => expect(await Bugs.commit(1)(nodes, "new")).toMatchObject({ errorCode: NONE }))
+    expect((await nodes.command("doctor")).stdout).not.toContain("after a garbage collection")
+  }
+)

@@ -112,13 +112,13 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   constructor(config: GroupConfig, environment: ConsumerEnvironment, room: Room) {
     this.#config = config
     this.#context = { config, timers: this.#timers }
-    this.#consumers = new ConsumerGroups(environment, this.#context, room)
+    this.#memory = new GroupMemory(room, (groupId) => this.#anyGroup(groupId))
+    this.#consumers = new ConsumerGroups(environment, this.#context, this.#memory)
     this.#groups = this.#consumers.table.entries
     this.environment = environment
     const isOtherGroup = (groupId: string): boolean => this.#groups.has(groupId) || this.#creating.has(groupId)
     this.shares = new ShareTable(environment, this.#consumers.context.journal, isOtherGroup, room)
     this.tenures = new Tenures(room)
-    this.#memory = new GroupMemory(room, (groupId) => this.#anyGroup(groupId))
   }
 
   /** All classic and consumer groups, in creation order. */
@@ -417,7 +417,8 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       return
     }
     const creates = command._tag === "Join" && command.memberId === ""
-    const problem = creates ? this.#memory.admitMember(command.groupId, command) : undefined
+    const joins = command._tag === "Join" && (creates || this.#groups.has(command.groupId))
+    const problem = joins ? this.#memory.admitMember(command.groupId, command) : undefined
     if (problem !== undefined) return builder.respond(ticket, rejection(command, problem[0]))
     const group = (this.#groups.get(command.groupId) ?? (creates ? this.#addEntry(command.groupId) : undefined))?.group
     if (group === undefined) return builder.respond(ticket, unknownGroupResult(command))
@@ -430,7 +431,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
         join(this.#context, builder, group, ticket, command)
         return
       case "Sync":
-        sync(this.#context, builder, group, ticket, command)
+        sync(this.#context, builder, group, ticket, command, this.#memory)
         return
       case "Heartbeat":
         checkTopics(this.#consumers.context, builder, group)

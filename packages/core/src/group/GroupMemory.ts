@@ -6,11 +6,14 @@
  * membership has changed, so a commit, an acknowledgement or a heartbeat that changes nothing costs no recount.
  *
  * A group counts with at least one ordinary member, so that member can always return. Anything beyond it is growth.
+ * A group keeps its room during a rebalance, so it can always pass on the partitions of a member that has left.
  */
 import { assert, costlyAssertions } from "../base/Assert.ts"
 import { asRetriable, claimOfNewId, type Problem, type Room } from "../memory/MemoryAccount.ts"
 import { textBytes } from "../memory/StateKinds.ts"
 import type { ClassicGroup } from "./classic/ClassicGroup.ts"
+import type { ConsumerMemory } from "./consumer/ConsumerContext.ts"
+import type { SyncCommand } from "./model/Commands.ts"
 import type { JoinProtocol } from "./model/ConsumerRecord.ts"
 import { emptyGroupBytes, ORDINARY_MEMBER_BYTES } from "./model/GroupConfig.ts"
 import type { ShareGroup } from "./share/ShareGroup.ts"
@@ -71,23 +74,34 @@ function membersBytes(group: AnyGroup): number {
     return bytes
   }
   for (const { topics } of group.regexes.values()) bytes += namesBytes(topics)
-  for (const target of group.targets.values())
-    for (const { length } of target.values()) bytes += length * ASSIGNED_BYTES
-  return bytes
+  return bytes + assignedCount(group) * ASSIGNED_BYTES
+}
+
+function assignedCount(group: ConsumerGroup): number {
+  let count = 0
+  for (const target of group.targets.values()) for (const { length } of target.values()) count += length
+  return count
 }
 
 const excessOf = (membersBytes: number): number => Math.max(0, membersBytes - ORDINARY_MEMBER_BYTES)
 
-function isMemberOf(group: AnyGroup, { memberId, groupInstanceId, instanceId }: Joiner): boolean {
+/** Returns the member that a request continues or replaces. */
+function memberOf(group: AnyGroup, { memberId, groupInstanceId, instanceId }: Joiner): MemberFields | undefined {
   const instance = groupInstanceId ?? instanceId
-  return (
-    group.members.has(memberId) || (group.type !== "share" && instance != null && group.staticMembers.has(instance))
-  )
+  const holder = group.type === "share" || instance == null ? undefined : group.staticMembers.get(instance)
+  return group.members.get(memberId) ?? group.members.get(holder ?? "")
 }
+
+const isRebalancing = (group: AnyGroup): boolean =>
+  group.members.size > 0 &&
+  (group.type === "classic" ? group.state !== "Stable" : group.type === "consumer" && group.epoch > group.targetEpoch)
+
+const partitionsOf = (names: Iterable<string>, topics: TopicsView): number =>
+  Iterator.from(names).reduce((sum, name) => sum + (topics.topic(name)?.partitions ?? 0), 0)
 
 const groupBytes = (group: AnyGroup): number => emptyGroupBytes(group.groupId) + excessOf(membersBytes(group))
 
-export class GroupMemory {
+export class GroupMemory implements ConsumerMemory {
   readonly room: Room
   readonly #find: (groupId: string) => AnyGroup | undefined
   readonly #counted = { groups: new Map<string, number>(), share_groups: new Map<string, number>() }
@@ -118,18 +132,46 @@ export class GroupMemory {
     const group = this.#find(groupId)
     const known = group?.type === "consumer" ? group.subscribedTopics() : undefined
     const added = (member.subscribedTopicNames ?? []).filter((name) => !known?.has(name))
-    const partitions = added.reduce((sum, name) => sum + (topics?.topic(name)?.partitions ?? 0), 0)
-    const bytes =
-      (group !== undefined && isMemberOf(group, member) ? 0 : memberBytes(member)) + partitions * ASSIGNED_BYTES
+    const assignedBytes = topics === undefined ? 0 : partitionsOf(added, topics) * ASSIGNED_BYTES
+    const before = group && memberOf(group, member)
+    if (before !== undefined) {
+      // The metadata of an ordinary member varies from one rebalance to the next.
+      const grown = excessOf(memberBytes(member)) - excessOf(memberBytes(before) - (before.assignment?.length ?? 0))
+      return asRetriable(this.room.admit("groups", Math.max(0, grown) + assignedBytes, "growth"))
+    }
+    const bytes = memberBytes(member) + assignedBytes
     if (group === undefined) return this.admitGroup(groupId, excessOf(bytes))
     return asRetriable(this.room.admit("groups", group.members.size === 0 ? excessOf(bytes) : bytes, "growth"))
+  }
+
+  /** Whether the assignments that the leader of a classic group sends may replace the present ones. */
+  admitsAssignments(group: ClassicGroup, assignments: SyncCommand["assignments"]): boolean {
+    let bytes = assignments.reduce((sum, { assignment }) => sum + assignment.length, 0)
+    for (const { assignment } of group.members.values()) bytes -= assignment?.length ?? 0
+    return this.#admitsGrowth(group, bytes)
+  }
+
+  admitsTarget(group: ConsumerGroup, topics: TopicsView): boolean {
+    const added = partitionsOf(group.subscribedTopics(), topics) - assignedCount(group)
+    return this.#admitsGrowth(group, added * ASSIGNED_BYTES)
+  }
+
+  admitsMatches(group: ConsumerGroup, regex: string, names: ReadonlyArray<string>): boolean {
+    return this.#admitsGrowth(group, namesBytes(names) - namesBytes(group.regexes.get(regex)?.topics ?? []))
+  }
+
+  #admitsGrowth(group: AnyGroup, bytes: number): boolean {
+    if (bytes <= 0) return true
+    const [empty, members] = [emptyGroupBytes(group.groupId), membersBytes(group)]
+    const counted = Math.max(this.#counted.groups.get(group.groupId) ?? 0, empty + excessOf(members))
+    return this.room.admit("groups", empty + excessOf(members + bytes) - counted, "growth") === undefined
   }
 
   /** Returns the bytes of the groups, without their offsets and delivery states. */
   measure(): { readonly groups: number; readonly share_groups: number } {
     for (const groupId of this.#changed) {
       const group = this.#find(groupId)
-      const bytes = group === undefined ? 0 : groupBytes(group)
+      const bytes = group === undefined ? 0 : this.#bytesOf(group)
       this.#count("groups", groupId, group?.type === "share" ? 0 : bytes)
       this.#count("share_groups", groupId, group?.type === "share" ? bytes : 0)
     }
@@ -138,11 +180,15 @@ export class GroupMemory {
     return { ...this.#sums }
   }
 
+  #bytesOf(group: AnyGroup): number {
+    return Math.max(groupBytes(group), isRebalancing(group) ? (this.#counted.groups.get(group.groupId) ?? 0) : 0)
+  }
+
   /** Checks the first group of each kind. */
   #assertCurrent(): void {
     for (const [[groupId, bytes] = ["", 0]] of [this.#counted.groups, this.#counted.share_groups]) {
       const group = bytes === 0 ? undefined : this.#find(groupId)
-      assert(bytes === (group ? groupBytes(group) : 0), "every change of a group must be counted")
+      assert(bytes === (group ? this.#bytesOf(group) : 0), "every change of a group must be counted")
     }
   }
 

@@ -87,7 +87,7 @@ const sumOf = (bytes: BytesByKind): number => {
 /** Returns what a client is told. It names no other client, because teams may share the node. */
 export const fullMessage = (kind: StateKind, node: string, limitBytes?: number): string =>
   `There is no room for more ${STATE_KINDS[kind].noun}, because the limit "memory" of ${node} is ` +
-  `full${limitBytes === undefined ? "" : ` (${sizeText(limitBytes)})`}. "chronik-effect doctor" says what fills it. ` +
+  `full${limitBytes === undefined ? ", or its heap is" : ` (${sizeText(limitBytes)})`}. "chronik-effect doctor" says what fills it. ` +
   `Delete what is unused, or give the node more memory. The config ${LIMIT_CONFIG} sets the limit.`
 
 export class Ledger implements Room {

@@ -23,7 +23,11 @@ class Coordinator {
   readonly topics = new FakeTopics()
   readonly machine = new GroupMachine(
     { ...defaultGroupConfig, initialRebalanceDelayMs: 0 },
-    { ...defaultConsumerEnvironment, topics: () => this.topics },
+    {
+      ...defaultConsumerEnvironment,
+      topics: () => this.topics,
+      compileRegex: (text) => ({ matches: (name) => new RegExp(`^${text}$`).test(name) })
+    },
     {
       admit: (_, bytes, claim) => (bytes > 0 && this.full.includes(claim) ? [POLICY_VIOLATION, "Full."] : undefined),
       keep: (state, bytes, nowMs) => this.cache.keep(this, state, bytes, nowMs)
@@ -175,6 +179,77 @@ test("at the ceiling, a known member can join again and repeat its subscription,
   expect(coordinator.ask(beat("ConsumerHeartbeat", "g", epoch, ["t", "u"]))).toBe(RETRY)
 })
 
+/** Returns the next requests of the only member of a classic group. */
+const classicRequests = ({ machine }: Coordinator) => {
+  const { members, generation } = machine.classicGroup("g")!
+  const memberId = members.keys().next().value!
+  const sync = { _tag: "Sync", groupId: "g", memberId, generationId: generation, groupInstanceId: null }
+  return {
+    rejoin: (bytes: number) => ({ ...join("g", bytes), memberId }),
+    sync: (bytes: number) => ({
+      ...{ ...sync, protocolType: null, protocolName: null },
+      assignments: [{ memberId, assignment: new Uint8Array(bytes) }]
+    })
+  }
+}
+
+test("at the ceiling, a classic group can rebalance, but its subscription and its assignment cannot become large", () => {
+  const coordinator = new Coordinator()
+  coordinator.ask(join("g"))
+  coordinator.full = ["entry", "growth"]
+  expect(coordinator.ask(classicRequests(coordinator).sync(5_000))).toBe(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  coordinator.full = []
+  coordinator.ask(classicRequests(coordinator).sync(5_000))
+  expect(coordinator.machine.classicGroup("g")!.state).toBe("Stable")
+  coordinator.full = ["entry", "growth"]
+  expect(coordinator.ask(classicRequests(coordinator).rejoin(2_000))).toBe(RETRY)
+  expect(coordinator.ask(classicRequests(coordinator).rejoin(11))).toBe(NONE)
+  expect(coordinator.ask(classicRequests(coordinator).sync(6_000))).toBe(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  coordinator.ask(classicRequests(coordinator).sync(4_999))
+  expect(coordinator.machine.classicGroup("g")!.state).toBe("Stable")
+})
+
+/** Lets a member of the consumer group send a heartbeat after a while, and returns the size of its target. */
+const targetAfterBeat = (coordinator: Coordinator, memberId = "m"): number => {
+  const group = coordinator.machine.consumerGroup("g")!
+  const { memberEpoch } = group.currents.get(memberId)!
+  expect(memberEpoch).toBeGreaterThan(0)
+  coordinator.nowMs += 10_000
+  coordinator.ask({ _tag: "TopicsChanged" })
+  expect(coordinator.ask({ ...beat("ConsumerHeartbeat", "g", memberEpoch, null), memberId })).toBe(NONE)
+  return [...group.targetOf(memberId).values()].flat().length
+}
+
+test("at the ceiling, a consumer group passes on the partitions of a member that left, and new ones wait for room", () => {
+  const coordinator = new Coordinator()
+  coordinator.topics.set("t", 200)
+  for (const memberId of ["m", "n"]) coordinator.ask({ ...beat("ConsumerHeartbeat", "g"), memberId })
+  expect(targetAfterBeat(coordinator, "n")).toBe(100)
+  coordinator.full = ["entry", "growth"]
+  coordinator.ask({ ...beat("ConsumerHeartbeat", "g", -1, null), memberId: "n", topicPartitions: null })
+  expect(targetAfterBeat(coordinator)).toBe(200)
+  const { bytes } = coordinator
+  coordinator.topics.set("t", 400)
+  expect([targetAfterBeat(coordinator), coordinator.bytes]).toEqual([200, bytes])
+  coordinator.full = ["entry"]
+  expect(targetAfterBeat(coordinator)).toBe(400)
+})
+
+test.for([
+  ["many topics", 100, 1],
+  ["many partitions", 1, 100]
+] as const)("at the ceiling, a regular expression that matches %s waits for room", ([, topics, partitions]) => {
+  const coordinator = new Coordinator()
+  for (let i = 0; i < topics; i++) coordinator.topics.set(`x${i}`, partitions)
+  coordinator.ask(commit("g"))
+  const { bytes } = coordinator
+  coordinator.full = ["entry", "growth"]
+  expect(coordinator.ask({ ...beat("ConsumerHeartbeat", "g", 0, []), subscribedTopicRegex: "x.*" })).toBe(NONE)
+  expect([targetAfterBeat(coordinator), coordinator.bytes]).toEqual([0, bytes])
+  coordinator.full = []
+  expect(targetAfterBeat(coordinator)).toBe(100)
+})
+
 test.for([
   [1e6, 0, "not-advancing"],
   [0, 0, "unknown"],
@@ -239,9 +314,10 @@ test("pending offsets, ids and members are counted, later commits add nothing, a
   ] as const) {
     expect(growthBy(beat(tag, groupId))).toBeGreaterThan(4_000)
     const second = { ...beat(tag, groupId), memberId: "n" }
-    expect(growthBy(second)).toBeGreaterThan(0)
-    expect(growthBy({ ...second, memberEpoch: -1, subscribedTopicNames: null, topicPartitions: null })).toBeLessThan(0)
-    expect(growthBy({ ...beat(tag, groupId, -1, null), topicPartitions: null })).toBe(0)
+    const grown = growthBy(second)
+    expect(grown).toBeGreaterThan(0)
+    const leave = { ...beat(tag, groupId, -1, null), topicPartitions: null }
+    expect(growthBy({ ...leave, memberId: "n" }) + growthBy(leave)).toBe(-grown)
   }
   coordinator.full = ["entry", "growth"]
   for (const groupId of [long, "g", "c", "s"]) expect(coordinator.ask({ _tag: "DeleteGroup", groupId })).toBe(NONE)

@@ -26,6 +26,8 @@ export const memoryBytes = (): number =>
   process.platform === "linux" ? Math.min(memoryBytesSeenByNode(), cgroupMemoryBytes()) : memoryBytesSeenByNode()
 
 const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=(\d+)/g
+/** Without a flag, the young generation has three semi-spaces, each with at most a 64th of the old generation's size. */
+const OLD_SHARE = 64 / 67
 
 /**
  * Returns the size of long-lived objects at which the process exits. Bun has no such limit. V8's own figure includes the
@@ -36,7 +38,7 @@ export const heapBytesMax = (): number => {
   const flags = [process.env.NODE_OPTIONS ?? "", ...process.execArgv].join(" ")
   const flaggedBytes = Number([...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1]) * 1024 * 1024
   const { heap_size_limit: limitBytes } = process.getBuiltinModule("node:v8").getHeapStatistics()
-  return flaggedBytes > 0 ? Math.min(flaggedBytes, limitBytes) : limitBytes
+  return flaggedBytes > 0 ? Math.min(flaggedBytes, limitBytes) : Math.round(limitBytes * OLD_SHARE)
 }
 
 export const coreCount = (): number => availableParallelism()

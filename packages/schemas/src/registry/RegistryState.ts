@@ -176,11 +176,13 @@ export class RegistryState {
     return scopes.map((one) => this[kind].get(one)?.[name]).find((value) => value !== undefined)
   }
 
-  replay(record: RegistryRecord, storedKey: string): void {
+  /** With `isDeletedLater`, the caller replays the key's tombstone before any query, so the value is not kept. */
+  replay(record: RegistryRecord, storedKey: string, isDeletedLater = false): void {
     const key = keyOf(record)
     if (key !== storedKey) this.keyAliases.set(key, (this.keyAliases.get(key) ?? new Set()).add(storedKey))
     this.races.replay(record)
     if (this.races.hasLost(record)) return
+    if (isDeletedLater && (record.type === "CONFIG" || record.type === "MODE")) return
     switch (record.type) {
       case "NOOP":
         return
@@ -188,6 +190,7 @@ export class RegistryState {
         return this.#clear(record.subject)
       case "SCHEMA": {
         const { subject, version, value } = record
+        if (isDeletedLater && value) return this.#raiseId(contextOf(subject), value.id)
         const guid = record.hasConfluentGuid && value && (value.guid ?? this.#confluentHashOf(value))
         this.cleared.get(subject)?.delete(version)
         return this.#put(subject, version, guid ? copyOf(value, { guid }) : value)

@@ -26,10 +26,10 @@ export class MemoryRegistry {
     }
   }
 
-  append(stored: EncodedRecord): void {
+  append(stored: EncodedRecord, isDeletedLater = false): void {
     this.log.push(stored)
     const record = decodeLazily(stored.key, stored.value === null ? null : Buffer.from(stored.value))
-    if (record !== undefined) this.state.replay(record, stored.key)
+    if (record !== undefined) this.state.replay(record, stored.key, isDeletedLater)
   }
 
   /** Returns the parsed body of the response, or its error code. */
@@ -58,6 +58,23 @@ export class MemoryRegistry {
   register(subject: string, schema: string, more: object = {}): number {
     const response = this.call(`POST /subjects/${subject}/versions`, { schema, ...more })
     return response.id ?? response
+  }
+
+  /** Returns a registry that has loaded the log as a node does, and the most bytes that it held meanwhile. */
+  reloaded(): readonly [MemoryRegistry, number] {
+    const copy = new MemoryRegistry()
+    let peak = 0
+    for (const [at, stored] of this.log.entries()) {
+      const isDeleted = this.log.slice(at + 1).some(({ key, value }) => key === stored.key && value === null)
+      copy.append(stored, stored.value !== null && isDeleted)
+      peak = Math.max(peak, copy.bytes)
+    }
+    return [copy, peak]
+  }
+
+  get bytes(): number {
+    this.state.indexSome()
+    return Object.values(this.state.measure()).reduce((sum, bytes) => sum + bytes, 0)
   }
 
   /** Returns a registry that has replayed only what compaction keeps. */

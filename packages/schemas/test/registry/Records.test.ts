@@ -41,7 +41,7 @@ it("finds a mirrored schema whose metadata has another order of keys", () => {
   expect(registry.register("a", '"int"', { metadata: { properties: { a: "2", b: "1" }, tags: {} } })).toBe(7)
 })
 
-it("has the same state after compaction, and never gives an id to a second schema", async () => {
+it("has the same state after a load or compaction, and never gives an id to a second schema", async () => {
   const subject = fc.constantFrom("a", "b", ":.test:a")
   const permanent = fc.constantFrom("", "?permanent=true")
   const schema = fc.constantFrom(avro(), avro("x?"), avro("y?"), avro("z?"))
@@ -56,6 +56,8 @@ it("has the same state after compaction, and never gives an id to a second schem
     fc
       .tuple(subject, fc.constantFrom("1", "2", "latest"), permanent)
       .map(([name, version, query]) => [`DELETE /subjects/${name}/versions/${version}${query}`] as const),
+    subject.map((name) => [`PUT /config/${name}`, { compatibility: "NONE" }] as const),
+    subject.map((name) => [`DELETE /config/${name}`] as const),
     fc.constant(["compact"] as const)
   )
   const everything = (registry: MemoryRegistry) => [
@@ -69,6 +71,8 @@ it("has the same state after compaction, and never gives an id to a second schem
       for (const [request, body] of steps) {
         if (request === "compact") {
           const before = everything(registry)
+          const [reloaded, peak] = registry.reloaded()
+          expect([everything(reloaded), peak]).toEqual([before, registry.bytes])
           registry = registry.compacted()
           expect(everything(registry)).toEqual(before)
           continue

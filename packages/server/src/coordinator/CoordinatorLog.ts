@@ -1,6 +1,6 @@
 /**
  * The log interface that a coordinator needs from its partition: appending its own batches, and reading the whole log
- * once.
+ * when it loads.
  *
  * The interface is kept narrow so that a coordinator can also run on an in-memory log.
  */
@@ -8,6 +8,7 @@
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Work } from "@chronik-effect/core/base/Work.ts"
 import type { BatchOrigin } from "@chronik-effect/core/coordinator/Decision.ts"
+import { Tombstones } from "@chronik-effect/core/log/Tombstones.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import {
   isControl,
@@ -18,6 +19,7 @@ import {
 } from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Cause, Data, Effect } from "effect"
 import type { Append, AppendFailed } from "../replication/Append.ts"
@@ -45,7 +47,10 @@ export interface CoordinatorLog {
   ) => Effect.Effect<unknown, AppendFailed>
   /** Describes what the append in progress is waiting for. Returns undefined if there is none. */
   readonly waitsFor: () => string | undefined
-  /** Visits every committed record in order. Views of a record are valid only until `visit` returns. */
+  /**
+   * Visits the committed records in order. It may leave out a value that a later tombstone deletes. Views of a record
+   * are valid only until `visit` returns.
+   */
   readonly replay: (visit: VisitRecord) => Effect.Effect<void, CoordinatorLogUnreadable>
   /** Returns whether the log is damaged and has no other replica, so that only an operator can make it readable. */
   readonly needsRepair?: () => boolean
@@ -90,25 +95,33 @@ export const partitionLog = (partition: Partition): CoordinatorLog => {
     needsRepair: () => partition.isOnlyReplica && partition.store.failure !== undefined,
     leaderEpoch: () => partition.leaderEpoch,
     replay: Effect.fnUntraced(function* (visit) {
-      let offset = partition.logStartOffset
       // The end is fixed during loading: only this coordinator appends, and not until it has loaded.
-      const end = partition.highWatermark
-      while (offset < end) {
-        yield* pace
-        const read = yield* readSome(partition, offset, end)
-        const batches = concatBytes(read.slices)
-        for (const lease of read.leases) lease.release()
-        yield* inSlices(visitBatches(name, batches, visit))
-        if (read.nextOffset <= offset) {
-          return yield* new CoordinatorLogUnreadable({
-            message: `${name} has no batch at offset ${offset} although it ends at ${end}`
-          })
-        }
-        offset = read.nextOffset
-      }
+      const [start, end] = [partition.logStartOffset, partition.highWatermark]
+      const tombstones = new Tombstones(start, end, MEMORY.cleanerBytes)
+      yield* visitLog(partition, start, end, (record) => tombstones.note(record))
+      yield* visitLog(partition, start, end, (record, origin) => {
+        if (origin?.control === true || !tombstones.deletes(record)) visit(record, origin)
+      })
     })
   }
 }
+
+const visitLog = Effect.fnUntraced(function* (partition: Partition, start: number, end: number, visit: VisitRecord) {
+  const name = `${partition.topic}-${partition.partition}`
+  for (let offset = start; offset < end;) {
+    yield* pace
+    const read = yield* readSome(partition, offset, end)
+    const batches = concatBytes(read.slices)
+    for (const lease of read.leases) lease.release()
+    yield* inSlices(visitBatches(name, batches, visit))
+    if (read.nextOffset <= offset) {
+      return yield* new CoordinatorLogUnreadable({
+        message: `${name} has no batch at offset ${offset} although it ends at ${end}`
+      })
+    }
+    offset = read.nextOffset
+  }
+})
 
 const reasonOf = (cause: Cause.Cause<unknown>): string => {
   const error = Cause.squash(cause)

@@ -14,7 +14,7 @@ import type { Observability } from "../observe/Observability.ts"
 
 /** V8 collects again at half of the remaining room, so the node notices before 93%. */
 const OBJECTS_SHARE = 0.85
-/** V8's limit counts whole pages, which large objects fill only in part. */
+/** V8's limit counts whole pages, which large objects fill only in part. They can run out between two full collections. */
 const PAGES_SHARE = 0.95
 /** A collection stops the node for about 2 ms per MiB, so the checks take at most a twentieth of its time. */
 const RECHECK_MS_PER_BYTE = 40 / 2 ** 20
@@ -25,15 +25,16 @@ export const watchHeap = Effect.fnUntraced(function* (
 ): Effect.fn.Return<() => boolean, never, Scope.Scope | Observability> {
   const full = Latch.makeUnsafe(false)
   let reasons: ReadonlyArray<NodeReason> = []
-  const measure = (): void => {
+  const measure = (isAfterFullCollection: boolean): void => {
     const { objectBytes: bytes, pageBytes } = oldGeneration()
-    const isFull = bytes >= OBJECTS_SHARE * bytesMax || pageBytes >= PAGES_SHARE * bytesMax
+    const isFull = pageBytes >= PAGES_SHARE * bytesMax || (isAfterFullCollection && bytes >= OBJECTS_SHARE * bytesMax)
+    if (!isFull && !isAfterFullCollection) return
     reasons = isFull ? [{ _tag: "heap-full", bytes, bytesMax }] : []
     if (isFull) full.openUnsafe()
     else full.closeUnsafe()
   }
   yield* Effect.acquireRelease(
-    Effect.sync(() => watchCollections((kind) => void (kind === "major" && measure()))),
+    Effect.sync(() => watchCollections((kind) => measure(kind === "major"))),
     (cancel) => Effect.sync(cancel)
   )
   yield* deriveConditions(() => reasons)
@@ -44,7 +45,7 @@ export const watchHeap = Effect.fnUntraced(function* (
     while (reasons.length > 0) {
       yield* asIdle(Effect.sleep(RECHECK_MS_PER_BYTE * bytesMax))
       collectGarbage()
-      measure()
+      measure(true)
     }
   })
   const waits = { latch: "a full heap", time: "its next check" }

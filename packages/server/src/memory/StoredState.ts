@@ -20,7 +20,7 @@ export interface StoredStateShape {
   readonly account: MemoryAccount
   /** Adds a holder to the account, until the scope closes. It is loading until it says otherwise. */
   readonly openLedger: (tenancy?: () => Tenancy) => Effect.Effect<Ledger, never, Scope.Scope>
-  /** A log's replay also holds what its later records delete, so the logs take turns. */
+  /** A log's replay holds its tombstones, and values that later ones replace, so the logs take turns. */
   readonly loading: Semaphore.Semaphore
 }
 

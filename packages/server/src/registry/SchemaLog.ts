@@ -3,6 +3,7 @@
  * partition's leader, as a consumer does, and replays them. Nothing else changes the state, not even on the writer's node.
  *
  * The fiber works in sessions. A session ends when the topic or its leader changes, or when a connection fails.
+ * A load first reads the topic's tombstones, so that it never holds the schemas that were deleted.
  */
 
 import { offsetOn, STABLE, START } from "@chronik-effect/client/admin/LogOffsets.ts"
@@ -15,11 +16,13 @@ import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { Tombstones } from "@chronik-effect/core/log/Tombstones.ts"
 import type { Ledger } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
-import { baseOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
+import { baseOffset, endOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import { md5 } from "@chronik-effect/platform/crypto/Secret.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { recordProblem } from "@chronik-effect/schemas/registry/ForeignRecords.ts"
@@ -54,12 +57,24 @@ interface Placement {
 
 const placeOf = ({ leaderEpoch }: Placement) => ({ topic: SCHEMAS_TOPIC, partition: 0, leaderEpoch })
 
+/** The first pass of a load. Another leader's log may lack these tombstones, so they are valid for one placement. */
+interface Survey {
+  readonly placement: Placement
+  readonly tombstones: Tombstones
+  /** Where the pass continues. */
+  offset: number
+}
+
+type FetchFrom = (offset: number, maxWaitMs: number) => Effect.Effect<Fetched, ClientError>
+
 /** A prefix of the topic, and the state that results from it. */
 interface Replayed {
   readonly topicId: string | undefined
   readonly state: RegistryState
   /** The exclusive end of the prefix. Undefined until the log start offset is known. */
   offset: number | undefined
+  /** Set until the prefix includes the tombstones. */
+  survey?: Survey | undefined
   lastBatch: { readonly offset: number; readonly epoch: number } | undefined
   /** Whether the prefix has reached the end of the topic once. */
   isLoaded: boolean
@@ -260,7 +275,7 @@ export class SchemaLog {
       const { host = "", port = 0 } = image.brokers.get(leader)?.endpoints[0] ?? {}
       const connect = this.#client.dedicated(this.#client.reach({ nodeId: leader, host, port }))
       const [fetches, queries] = [yield* connect, yield* connect]
-      const fetchFrom = (offset: number, maxWaitMs: number) =>
+      const fetchFrom: FetchFrom = (offset, maxWaitMs) =>
         fetchOnce(fetches, {
           topic: SCHEMAS_TOPIC,
           topicId,
@@ -270,18 +285,15 @@ export class SchemaLog {
           minBytes: 1,
           maxWaitMs
         })
-      // After an unclean election, the new leader's log may differ from what was replayed.
-      const { lastBatch } = this.#replayed
-      if (lastBatch !== undefined) {
-        const { records } = yield* fetchFrom(lastBatch.offset, FETCH_WAIT_MS / 10)
-        const isSame =
-          records.length > 0 &&
-          baseOffset(records, 0) === lastBatch.offset &&
-          partitionLeaderEpoch(records, 0) === lastBatch.epoch
-        if (!isSame) this.#startOver(topicId)
-      }
+      if (!(yield* this.#canContinue(placement, fetchFrom))) this.#startOver(topicId)
       const replayed = this.#replayed
-      replayed.offset ??= yield* offsetOn(queries, placeOf(placement), START, TIMEOUT_MS)
+      if (replayed.offset === undefined) {
+        const start = yield* offsetOn(queries, placeOf(placement), START, TIMEOUT_MS)
+        const end = yield* offsetOn(queries, placeOf(placement), STABLE, TIMEOUT_MS)
+        replayed.survey = { placement, tombstones: new Tombstones(start, end, MEMORY.cleanerBytes), offset: start }
+        replayed.offset = start
+      }
+      if (replayed.survey !== undefined) yield* this.#survey(replayed.survey, fetchFrom)
       if (this.#placement !== placement) return
       if (costlyAssertions) assert(replayed.topicId === topicId, "a state must come from one topic")
       yield* Effect.addFinalizer(() =>
@@ -301,6 +313,7 @@ export class SchemaLog {
         if (typeof next !== "number") return yield* next
         if (costlyAssertions) assert(next >= replayed.offset, "no record may be replayed twice")
         replayed.offset = next
+        if (next >= (replayed.survey?.tombstones.endOffset ?? 0)) replayed.survey = undefined
         this.#failingSinceMicros = undefined
         for (const warning of this.#warnings.splice(0)) yield* Effect.logWarning(warning)
         if (!replayed.isLoaded) this.ledger.account.loading(this.ledger)
@@ -311,6 +324,40 @@ export class SchemaLog {
           yield* this.indexed
           this.ledger.account.loaded(this.ledger)
         }
+      }
+    })
+  }
+
+  /** After an unclean election, the new leader's log may differ from what was read. */
+  #canContinue(placement: Placement, fetchFrom: FetchFrom): Effect.Effect<boolean, ClientError> {
+    const { lastBatch, survey } = this.#replayed
+    if (survey !== undefined) return Effect.succeed(survey.placement === placement)
+    if (lastBatch === undefined) return Effect.succeed(true)
+    return Effect.map(
+      fetchFrom(lastBatch.offset, FETCH_WAIT_MS / 10),
+      ({ records }) =>
+        records.length > 0 &&
+        baseOffset(records, 0) === lastBatch.offset &&
+        partitionLeaderEpoch(records, 0) === lastBatch.epoch
+    )
+  }
+
+  #survey(survey: Survey, fetchFrom: FetchFrom): Effect.Effect<void, ClientError> {
+    const { tombstones } = survey
+    const note = (bytes: Uint8Array, pos: number): ClientError | undefined => {
+      const reader = recordsOf(bytes, pos)
+      if (!("next" in reader)) return reader
+      while (reader.next()) tombstones.note(reader)
+      survey.offset = endOffset(bytes, pos)
+      return undefined
+    }
+    return Effect.gen({ self: this }, function* () {
+      while (survey.offset < tombstones.endOffset) {
+        const next = visitBatches(yield* fetchFrom(survey.offset, FETCH_WAIT_MS), survey.offset, note)
+        if (typeof next !== "number") return yield* next
+        survey.offset = next
+        this.ledger.account.loading(this.ledger)
+        yield* nextSlice
       }
     })
   }
@@ -327,7 +374,7 @@ export class SchemaLog {
         if (record?.type === "SCHEMA" && record.value !== undefined) record.value.timestamp = reader.timestamp
         const problem = record && recordProblem(replayed.state, record)
         if (problem !== undefined) this.#warn(reader.offset, problem)
-        if (record !== undefined) replayed.state.replay(record, key)
+        if (record !== undefined) replayed.state.replay(record, key, replayed.survey?.tombstones.deletes(reader))
       } catch (error) {
         rethrowAssertion(error)
         this.#warn(reader.offset, `is malformed, and is skipped: ${reasonOf(error)}`)

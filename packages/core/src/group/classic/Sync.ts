@@ -27,7 +27,8 @@ export const sync = (
   builder: GroupDecisionBuilder,
   group: ClassicGroup,
   ticket: Ticket,
-  command: SyncCommand
+  command: SyncCommand,
+  memory: { readonly admitsAssignments: (group: ClassicGroup, assignments: SyncCommand["assignments"]) => boolean }
 ): void => {
   const error = validate(group, command)
   if (error !== ErrorCode.NONE) {
@@ -41,12 +42,18 @@ export const sync = (
     builder.respond(ticket, syncResult(group, member))
     return
   }
+  const assigns = group.isLeader(member.memberId) && group.writingGeneration !== group.generation
+  if (assigns && !memory.admitsAssignments(group, command.assignments)) {
+    // Clients back off after this error, whereas REBALANCE_IN_PROGRESS would make the group spin.
+    builder.respond(ticket, syncError(ErrorCode.COORDINATOR_NOT_AVAILABLE))
+    return
+  }
   // Fail any earlier sync of this member that is still waiting. The client has abandoned it, or it would not have sent
   // another one.
   respondToSync(builder, member, syncError(ErrorCode.REBALANCE_IN_PROGRESS))
   member.syncTicket = ticket
   markSynced(context, group, member)
-  if (!group.isLeader(member.memberId) || group.writingGeneration === group.generation) return
+  if (!assigns) return
   const assignments = new Map<string, Uint8Array>()
   for (const { memberId, assignment } of command.assignments) {
     if (group.members.has(memberId)) assignments.set(memberId, new Uint8Array(assignment))

@@ -2,6 +2,7 @@
  * The context that all consumer group operations share, and `write`, the only way for them to write a record.
  */
 import { assert } from "../../base/Assert.ts"
+import type { Room } from "../../memory/MemoryAccount.ts"
 import type { ClassicContext, GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import {
   type ConsumerRecord,
@@ -11,11 +12,20 @@ import {
   NO_EPOCH_PARTITIONS
 } from "../model/ConsumerRecord.ts"
 import type { GroupMetadataRecord } from "../model/GroupRecord.ts"
-import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
+import type { ConsumerEnvironment, TopicsView } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import type { GroupTable } from "../state/GroupTable.ts"
 import type { Journal } from "../state/Journal.ts"
 import type { MemberTimers } from "../state/MemberTimers.ts"
+
+/** Judges the growth that topics cause in a group. */
+export interface ConsumerMemory {
+  readonly room: Room
+  /** Whether all subscribed partitions may be assigned. */
+  readonly admitsTarget: (group: ConsumerGroup, topics: TopicsView) => boolean
+  /** Whether a regular expression may match these topics. */
+  readonly admitsMatches: (group: ConsumerGroup, regex: string, names: ReadonlyArray<string>) => boolean
+}
 
 export interface ConsumerContext {
   readonly environment: ConsumerEnvironment
@@ -23,6 +33,7 @@ export interface ConsumerContext {
   readonly table: GroupTable
   readonly journal: Journal
   readonly timers: MemberTimers
+  readonly memory: ConsumerMemory
   /**
    * The number of topic changes so far. A group refreshes its subscriptions if its `topicsSeen` differs from this
    * number.

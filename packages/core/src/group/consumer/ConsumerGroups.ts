@@ -14,7 +14,6 @@
 import { assert } from "../../base/Assert.ts"
 import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import type { Ticket } from "../../coordinator/Decision.ts"
-import type { Room } from "../../memory/MemoryAccount.ts"
 import type { ErrorCode } from "../../model/ErrorCode.ts"
 import {
   type ClassicContext,
@@ -47,7 +46,7 @@ import {
   leaveConsumerGroup,
   syncWithConsumerGroup
 } from "./ClassicMembers.ts"
-import { type ConsumerContext, currentAssignmentOf, renewSession } from "./ConsumerContext.ts"
+import { type ConsumerContext, type ConsumerMemory, currentAssignmentOf, renewSession } from "./ConsumerContext.ts"
 import { planConsumerExpiry } from "./ConsumerOffsets.ts"
 import { remove } from "./Departure.ts"
 import { consumerHeartbeat } from "./Heartbeat.ts"
@@ -61,10 +60,10 @@ export class ConsumerGroups {
   readonly #rolledBack = new WeakSet<ReadonlyArray<GroupRecord>>()
   readonly #journal = new Journal()
 
-  constructor(environment: ConsumerEnvironment, classic: ClassicContext, room: Room) {
+  constructor(environment: ConsumerEnvironment, classic: ClassicContext, memory: ConsumerMemory) {
     const timers = new MemberTimers(this.#heap)
-    this.table = new GroupTable(classic, timers, room)
-    this.context = { environment, classic, table: this.table, journal: this.#journal, timers, topicChanges: 0 }
+    this.table = new GroupTable(classic, timers, memory.room)
+    this.context = { environment, classic, table: this.table, journal: this.#journal, timers, memory, topicChanges: 0 }
   }
 
   heartbeat(builder: GroupDecisionBuilder, ticket: Ticket, command: ConsumerHeartbeatCommand): void {

@@ -138,6 +138,10 @@ const resolveRegexes = (
     }
     const matching = matchingTopics(context, topics, regex, requester)
     if (before !== undefined && sameNames(before.topics, matching)) continue
+    if (!context.memory.admitsMatches(group, regex, matching)) {
+      group.regexesDueAt = Math.min(group.regexesDueAt, builder.now.timerMs + REGEX_REFRESH_INTERVAL_MS)
+      continue
+    }
     regexesChanged = true
     write(context, builder, {
       _tag: "ConsumerGroupRegularExpression",

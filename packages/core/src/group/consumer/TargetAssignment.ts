@@ -14,21 +14,25 @@ import {
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { type ConsumerContext, write } from "./ConsumerContext.ts"
 
-/** Recomputes the target if it is older than the group epoch and the assignment interval has passed. */
+/** Recomputes the target if it is older than the group epoch, the assignment interval has passed, and it has room. */
 export const refreshTarget = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ConsumerGroup): void => {
   if (group.epoch <= group.targetEpoch || !isDue(context, builder, group)) return
   const { groupId } = group
-  const target = computeTarget(context, group)
-  for (const [memberId, value] of target) {
+  const writeEpoch = (assignmentEpoch: number): void => {
+    const value = { assignmentEpoch, assignmentTimestamp: builder.now.stampMs }
+    write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMetadata", groupId, value })
+  }
+  if (!context.memory.admitsTarget(group, context.environment.topics())) {
+    // The members wait with the present target. They need an epoch above 0, which would mean "join".
+    if (group.targetEpoch === 0) writeEpoch(group.epoch - 1)
+    return
+  }
+  for (const [memberId, value] of computeTarget(context, group)) {
     const last = group.targets.get(memberId)
     if (last !== undefined && samePartitions(last, value)) continue
     write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value })
   }
-  write(context, builder, {
-    _tag: "ConsumerGroupTargetAssignmentMetadata",
-    groupId,
-    value: { assignmentEpoch: group.epoch, assignmentTimestamp: builder.now.stampMs }
-  })
+  writeEpoch(group.epoch)
 }
 
 /**

@@ -172,7 +172,7 @@ export class ConsumerModel {
     this.#held = []
     if (compacts) this.#log = compacted(this.#log)
     this.machine = this.#make()
-    for (const record of this.#log) this.machine.load(record)
+    for (const record of withoutDeleted(this.#log)) this.machine.load(record)
     for (const [ticket, client] of this.#asked) this.#lose(ticket, client)
     this.#asked.clear()
     this.#dropped.clear()
@@ -331,6 +331,7 @@ export class ConsumerModel {
   expectSettled(): void {
     const group = this.machine.consumerGroup(GROUP)
     this.#checkReplay(group, compacted(this.#log))
+    this.#checkReplay(group, withoutDeleted(this.#log))
     if (group === undefined) {
       const classic = this.machine.classicGroup(GROUP)
       if (classic !== undefined && classic.members.size > 0) expect(classic.state).toBe("Stable")
@@ -361,11 +362,19 @@ export class ConsumerModel {
   }
 }
 
+const keyOf = (record: GroupRecord): string => Buffer.from(encodeGroupRecord(record).key).toString("latin1")
+
+/** Returns what a node replays: the log without the values that a later tombstone deletes. */
+const withoutDeleted = (log: ReadonlyArray<GroupRecord>): Array<GroupRecord> => {
+  const deletedAt = new Map(log.flatMap((record, at) => (record.value === null ? [[keyOf(record), at] as const] : [])))
+  return log.filter((record, at) => record.value === null || at > (deletedAt.get(keyOf(record)) ?? -1))
+}
+
 /** Returns the fully compacted log: the last value of each key, without tombstones. */
 const compacted = (log: ReadonlyArray<GroupRecord>): Array<GroupRecord> => {
   const last = new Map<string, GroupRecord>()
   for (const record of log) {
-    const key = Buffer.from(encodeGroupRecord(record).key).toString("latin1")
+    const key = keyOf(record)
     last.delete(key)
     if (record.value !== null) last.set(key, record)
   }

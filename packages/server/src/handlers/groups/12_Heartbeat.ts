@@ -3,6 +3,7 @@
  *
  * Versions: v1 throttle time; v3 group instance id (KIP-345); v4 flexible.
  */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   HeartbeatApi,
   type HeartbeatRequest,
@@ -12,6 +13,9 @@ import { Effect } from "effect"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import type { Handler } from "../request/Handler.ts"
 
+/** Some clients end at this error, so Kafka reports success instead. A load starts all sessions anew. */
+const LOADING = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+
 export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
   const handler: Handler<HeartbeatRequest, HeartbeatResponse> = {
@@ -19,7 +23,7 @@ export const make = Effect.gen(function* () {
     handle: ({ groupId, generationId, memberId, groupInstanceId }) =>
       Effect.map(
         groups.ask({ _tag: "Heartbeat", groupId, generationId, memberId, groupInstanceId }),
-        ({ errorCode }) => ({ throttleTimeMs: 0, errorCode })
+        ({ errorCode }) => ({ throttleTimeMs: 0, errorCode: errorCode === LOADING ? ErrorCode.NONE : errorCode })
       )
   }
   return handler

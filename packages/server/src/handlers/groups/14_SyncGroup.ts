@@ -17,6 +17,8 @@ import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import type { Handler } from "../request/Handler.ts"
 
 const PROTOCOL_MANDATORY_FROM = 5
+/** Java's consumer ends at this error, so Kafka makes the member join again. A load forgets a running rebalance. */
+const LOADING = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 
 export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
@@ -28,7 +30,11 @@ export const make = Effect.gen(function* () {
         apiVersion >= PROTOCOL_MANDATORY_FROM && !named
           ? Effect.succeed(syncError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL))
           : groups.ask(commandOf(request))
-      return Effect.map(response, ({ _tag, ...result }) => ({ throttleTimeMs: 0, ...result }))
+      return Effect.map(response, ({ _tag, errorCode, ...result }) => ({
+        ...result,
+        throttleTimeMs: 0,
+        errorCode: errorCode === LOADING ? ErrorCode.REBALANCE_IN_PROGRESS : errorCode
+      }))
     }
   }
   return handler
