@@ -1,6 +1,7 @@
 /** A start needs memory for the present state, and not for what one log once held. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { expect, it } from "vitest"
+import { untilSuccess } from "../support/Until.ts"
 import * as Bugs from "./Bugs.ts"
 import { type Bug, PARTITIONS, PREFIX, repeat, TOPIC, withRetries } from "./Bugs.ts"
 import { SmallNodes } from "./SmallNodes.ts"
@@ -32,28 +33,29 @@ const deleteSchemas = deleting(
 )
 
 it.for([
-  ["groups of one partition", groups, deleteGroups],
-  ["schemas", schemas, deleteSchemas],
-  ["settings of subjects", settings, deleting((name) => `/config/${name}`)]
+  ["groups of one partition", groups, deleteGroups, 250],
+  ["schemas", schemas, deleteSchemas, 250],
+  ["settings of subjects", settings, deleting((name) => `/config/${name}`), 830]
 ] as const)(
-  "a node starts after %s have filled it, were deleted, and gave their room to topics",
+  "a node starts with a heap that cannot hold the 50 MB of %s that were deleted",
   { timeout: 600_000 },
-  async ([, bug, remove]) => {
-    const args = ["--set", "offsets.topic.num.partitions=1"]
-    await using nodes = await SmallNodes.start({ count: 1, mib: 512, args })
+  async ([, bug, remove, count]) => {
+    await using nodes = await SmallNodes.start({
+      count: 1,
+      mib: 512,
+      args: ["--set", "offsets.topic.num.partitions=1", "--set", "stored.state.max.bytes=100000000"]
+    })
+    const node = nodes.running[0]!
     await withRetries(Bugs.createTopic(PARTITIONS), nodes, TOPIC)
     expect(await withRetries(bug, nodes, "kept")).toMatchObject({ errorCode: NONE })
-    const { names } = await repeat(nodes, "past", bug)
-    expect(names.length).toBeGreaterThan(200)
+    const { names } = await repeat(nodes, "past", bug, { end: count })
+    expect(names).toHaveLength(count)
     await remove(nodes, names)
-    await repeat(nodes, "present", Bugs.inTurn(Bugs.createTopic(100), Bugs.write(100)))
-    const before = await nodes.ratios(nodes.running[0]!)
-    expect(before.memory).toBeGreaterThan(0.95)
+    const before = await nodes.ratios(node)
 
+    node.env = { ...node.env, NODE_OPTIONS: `${node.env!.NODE_OPTIONS} --max-old-space-size=64` }
     await nodes.restart()
     expect(await withRetries(bug, nodes, "kept")).toMatchObject({ errorCode: NONE })
-    await expect
-      .poll(() => nodes.ratios(nodes.running[0]!), { timeout: 60_000 })
-      .toMatchObject({ memory: before.memory })
+    await untilSuccess(async () => expect((await nodes.ratios(node)).memory).toBe(before.memory))
   }
 )
