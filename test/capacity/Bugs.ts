@@ -2,6 +2,7 @@
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
@@ -205,6 +206,18 @@ export const write =
     }
     return { errorCode: written >= partitions ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER }
   }
+
+/** Fetches the groups' topic from each node, and waits briefly for more records than it has. */
+export const read: Bug = async (nodes) => {
+  const partitions = range(PARTITIONS).map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 100 }))
+  const request = { maxWaitMs: 1, minBytes: 1e6, maxBytes: 1e6, topics: [{ topic: TOPIC, partitions }] }
+  let served = 0
+  for (const { port } of nodes.running) {
+    const { responses } = await (await nodes.peer(port)).call(FetchApi, 11, request)
+    served += responses[0]!.partitions.filter(({ errorCode }) => errorCode === ErrorCode.NONE).length
+  }
+  return { errorCode: served >= PARTITIONS ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER }
+}
 
 /** The codes that ask for a retry while a coordinator or a leader starts or moves. */
 const RETRIED: ReadonlySet<number> = new Set([

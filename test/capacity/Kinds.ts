@@ -51,10 +51,11 @@ const SHORT_EXPIRATION = [
   "transaction.remove.expired.transaction.cleanup.interval.ms=1000"
 ].flatMap((setting) => ["--set", setting])
 
-/** A consumer comes back to its group, commits further offsets, and repeats them. */
+/** A consumer comes back to its group, fetches, commits further offsets, and repeats them. */
 const resumed = (partitions: number, metadata = ""): Bug =>
   Bugs.inTurn(
     Bugs.joinClassic(true),
+    Bugs.read,
     ...[1, 1].map((committedOffset) => Bugs.commit(partitions, { committedOffset, metadata }))
   )
 
@@ -97,7 +98,7 @@ export const KINDS: Readonly<Record<StateKind, Kind>> = {
         label: "classic",
         what: "a classic group that its member has left",
         bug: Bugs.joinClassic(true),
-        use: Bugs.joinClassic(false),
+        use: Bugs.inTurn(Bugs.joinClassic(false), Bugs.read),
         reserve: WITHOUT_MEMBER,
         sample: 2_000
       },
