@@ -87,6 +87,36 @@ it("leaked consumers wait without their partitions, and still get records", { ti
   await Promise.all(waiting)
 })
 
+it("a parked fetch returns its room after its response, and after its connection has closed", async () => {
+  const count = 1_000
+  await using nodes = await start(count)
+  const connect = () => Peer.connect(nodes.running[0]!.port)
+  const leaked = await Promise.all(Array.from({ length: 65 }, connect))
+  const fetches = Promise.allSettled(leaked.map((peer) => fetchAll(peer, count, 0, TIMEOUT_MS)))
+  await untilSuccess(async () => expect(countOf(await inFlight(nodes), WATCHING)).toBeGreaterThanOrEqual(65), 20)
+
+  // Parked fetches have 32 MiB, so only one of this size fits. A full fetch ignores its forgotten topics.
+  const forgottenTopicsData = Array.from({ length: 600 }, () => ({ topic: "t".repeat(30_000), partitions: [] }))
+  const partitions = Array.from({ length: count }, (_, partition) => ({ partition, partitionMaxBytes: 1e6 }))
+  const request = { minBytes: 1, topics: [{ topic: TOPIC, partitions }], forgottenTopicsData }
+  using answered = await connect()
+  await answered.call(FetchApi, 11, { ...request, maxWaitMs: 1 })
+  for (const earlier of ["answered", "closed"]) {
+    using peer = await connect()
+    let hasEnded = false
+    const waiting = Promise.allSettled([peer.call(FetchApi, 11, { ...request, maxWaitMs: TIMEOUT_MS })]).then(() => {
+      hasEnded = true
+    })
+    await untilSuccess(async () => expect(hasEnded || (await inFlight(nodes)).includes(PARKED)).toBe(true), 20)
+    expect(hasEnded, `a fetch must wait in the room of one that was ${earlier}`).toBe(false)
+    peer[Symbol.dispose]()
+    await waiting
+    await untilSuccess(async () => expect(await inFlight(nodes)).not.toContain(PARKED), 20)
+  }
+  for (const peer of leaked) peer[Symbol.dispose]()
+  await fetches
+})
+
 it.for(["small", "large"])(
   "%s objects that no estimate counts are rejected in time",
   { timeout: TIMEOUT_MS },
