@@ -1,6 +1,8 @@
 /** What no estimate of stored state covers does not kill a node that has the heap of a 512 MiB container. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { expect, it } from "vitest"
 import { Peer } from "../support/raw/Peer.ts"
@@ -41,6 +43,14 @@ const inFlight = async (nodes: SmallNodes): Promise<string> => {
   return response.text()
 }
 
+const MEMBER = "AAAAAAAAAAAAAAAAAAAAAQ"
+
+/** Returns the topics of a request that opens a share session. */
+const topicsOf = async (peer: Peer, length: number) => {
+  const { topicId } = (await peer.call(MetadataApi, 12, { topics: [{ name: TOPIC }] })).topics[0]!
+  return [{ topicId, partitions: Array.from({ length }, (_, partitionIndex) => ({ partitionIndex })) }]
+}
+
 const countOf = (text: string, part: string): number => text.split(part).length - 1
 const [PARKED, WATCHING] = ["has no memory to watch these partitions", "the client asked to wait for new records"]
 
@@ -55,6 +65,7 @@ it("leaked consumers wait without their partitions, and still get records", { ti
   const fetches = Promise.allSettled(leaked.map((peer) => fetchAll(peer, count, 0, TIMEOUT_MS)))
   // The node has room for 65,536 partitions.
   await untilSuccess(async () => expect(countOf(await inFlight(nodes), PARKED)).toBe(consumers - 65))
+  expect((await nodes.command("doctor")).stdout).toContain('The limit "fetch_partitions" is 99% full')
 
   using late = await connect()
   expect(await fetchAll(late, count, 0, 100)).toBe(0)
@@ -117,6 +128,41 @@ it("a parked fetch returns its room after its response, and after its connection
   await fetches
 })
 
+it("leaked share consumers are rejected, and can all get a job at once", { timeout: TIMEOUT_MS }, async () => {
+  const count = 200
+  await using nodes = await start(count)
+  using peers = new DisposableStack()
+  const topics = await topicsOf(await nodes.peer(), count)
+  const workers: Array<() => Promise<void>> = []
+  const leak: Bugs.Bug = async (_, groupId) => {
+    const member = { groupId, memberId: MEMBER }
+    const coordinator = await nodes.coordinator(groupId, 0)
+    const joined = await coordinator.call(ShareGroupHeartbeatApi, 1, { ...member, subscribedTopicNames: [TOPIC] })
+    if (joined.errorCode !== NONE) return joined
+    const peer = peers.use(await Peer.connect(nodes.running[0]!.port))
+    const request = { ...member, minBytes: 1, maxBytes: 1e7, maxRecords: 500, batchSize: 500 }
+    const opened = await peer.call(ShareFetchApi, 1, { ...request, topics })
+    const work = async (): Promise<void> => {
+      for (let [jobs, shareSessionEpoch] = [0, 1]; jobs < count; shareSessionEpoch++) {
+        const { errorCode, responses } = await peer.call(ShareFetchApi, 1, {
+          ...request,
+          shareSessionEpoch,
+          maxWaitMs: 500
+        })
+        expect(errorCode).toBe(NONE)
+        jobs += responses.flatMap(({ partitions }) => partitions.flatMap((one) => one.acquiredRecords)).length
+      }
+    }
+    if (opened.errorCode === NONE) workers.push(work)
+    return opened
+  }
+  const { rejection } = await repeat(nodes, "worker", leak, { end: 1_000 })
+  expect(rejection).toMatchObject({ errorCode: ErrorCode.POLICY_VIOLATION })
+  expect(workers.length).toBeGreaterThan(100)
+  expect((await nodes.command("doctor")).stdout.replaceAll(/\s+/g, " ")).toContain("holds partitions of share groups")
+  await Promise.all([...workers.map((work) => work()), withRetries(Bugs.write(count), nodes, TOPIC)])
+})
+
 it.for(["small", "large"])(
   "%s objects that no estimate counts are rejected in time",
   { timeout: TIMEOUT_MS },
@@ -138,7 +184,7 @@ it.for(["small", "large"])(
       errorCode: ErrorCode.POLICY_VIOLATION
     })
     using peer = await Peer.connect(nodes.running[0]!.port)
-    const session = { groupId: "workers", memberId: "AAAAAAAAAAAAAAAAAAAAAQ", shareSessionEpoch: 0 }
+    const session = { groupId: "workers", memberId: MEMBER, topics: await topicsOf(peer, 1) }
     expect(await peer.call(ShareFetchApi, 1, session)).toMatchObject({
       errorCode: ErrorCode.SHARE_SESSION_LIMIT_REACHED
     })

@@ -24,13 +24,14 @@ import {
   sweepAtOnce,
   type Ticket
 } from "../coordinator/Decision.ts"
-import type { Problem, Room } from "../memory/MemoryAccount.ts"
+import type { Room } from "../memory/MemoryAccount.ts"
 import type { BytesByKind } from "../memory/StateKinds.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type ExpiryTime, plainTime } from "../model/Expiry.ts"
 import { isRebalance } from "../model/GroupPartitionState.ts"
 import type { Moment } from "../model/Moment.ts"
 import { assignedPartitions } from "./AssignedPartitions.ts"
+import { admitCommit } from "./CommitRoom.ts"
 import { ClassicGroup, type GroupTimerEvent } from "./classic/ClassicGroup.ts"
 import { subscribedTopics } from "./classic/ConsumerSubscription.ts"
 import { join, validateJoin } from "./classic/Join.ts"
@@ -82,7 +83,6 @@ import { removeDeletedTopics } from "./share/StoredState.ts"
 import type { ConsumerEnvironment } from "./state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./state/ConsumerGroup.ts"
 import type { Group, GroupEntry } from "./state/GroupTable.ts"
-import { offsetBytes } from "./state/OffsetTable.ts"
 import { Tenures } from "./state/Tenures.ts"
 
 type MemberCommand = JoinCommand | SyncCommand | HeartbeatCommand | LeaveCommand
@@ -459,28 +459,13 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     // gets here is alive.
     if (group?.type === "classic") recordHeartbeat(this.#context, builder, group, command.memberId)
     const check = typeof allowed === "number" ? undefined : allowed
-    const { records, errorCodes } = mirror
+    const planned = mirror
       ? planMirrorCommit(this.#config, command, mirror, builder.now.stampMs, entry, this.environment.topics())
       : planCommit(this.#config, command, builder.now.stampMs, check)
-    const problem = this.#admitOffsets(command.groupId, entry, records)
-    if (problem !== undefined) return builder.respond(ticket, rejection(command, problem[0]))
-    for (const record of records) builder.append(record)
-    if (entry === undefined && records.length > 0) this.#creating.add(command.groupId)
-    builder.respond(ticket, { _tag: "Commit", errorCodes })
-  }
-
-  #admitOffsets(
-    groupId: string,
-    entry: GroupEntry | undefined,
-    records: ReadonlyArray<GroupRecord>
-  ): Problem | undefined {
-    let bytes = 0
-    for (const record of records) {
-      if (record._tag !== "Offset" || record.value === null) continue
-      bytes += entry?.offsets.growthBy(record.topic, record.partition, record.value) ?? offsetBytes(record.value)
-    }
-    if (bytes === 0) return undefined
-    return entry ? this.#memory.room.admit("groups", bytes, "growth") : this.#memory.admitGroup(groupId, bytes)
+    const admitted = admitCommit(this.#memory, command, entry?.offsets, planned)
+    for (const record of admitted.records) builder.append(record)
+    if (entry === undefined && admitted.records.length > 0) this.#creating.add(command.groupId)
+    builder.respond(ticket, { _tag: "Commit", errorCodes: admitted.errorCodes })
   }
 
   #deleteGroup(builder: GroupDecisionBuilder, ticket: Ticket, { groupId }: DeleteGroupCommand): void {

@@ -5,7 +5,7 @@
  * Offsets and delivery states are counted as they change. Everything else in a group is counted again after its
  * membership has changed, so a commit, an acknowledgement or a heartbeat that changes nothing costs no recount.
  *
- * A group counts with at least one ordinary member, so that member can always return. Anything beyond it is growth.
+ * A group counts with at least one ordinary member, so such a member can always return. Anything beyond it is growth.
  * A group keeps its room during a rebalance, so it can always pass on the partitions of a member that has left.
  */
 import { assert, costlyAssertions } from "../base/Assert.ts"
@@ -108,6 +108,8 @@ export class GroupMemory implements ConsumerMemory {
   /** Invariant: each is the sum of its map in `#counted`. */
   readonly #sums = { groups: 0, share_groups: 0 }
   readonly #changed = new Set<string>()
+  /** What the members of a group were admitted for the partitions that they add, since the last measure. */
+  readonly #reserved = new Map<string, number>()
 
   constructor(room: Room, find: (groupId: string) => AnyGroup | undefined) {
     this.room = room
@@ -133,6 +135,17 @@ export class GroupMemory implements ConsumerMemory {
     const known = group?.type === "consumer" ? group.subscribedTopics() : undefined
     const added = (member.subscribedTopicNames ?? []).filter((name) => !known?.has(name))
     const assignedBytes = topics === undefined ? 0 : partitionsOf(added, topics) * ASSIGNED_BYTES
+    const problem = this.#admitMember(groupId, group, member, assignedBytes)
+    if (problem === undefined && assignedBytes > 0) this.#reserved.set(groupId, assignedBytes)
+    return problem
+  }
+
+  #admitMember(
+    groupId: string,
+    group: AnyGroup | undefined,
+    member: Joiner,
+    assignedBytes: number
+  ): Problem | undefined {
     const before = group && memberOf(group, member)
     if (before !== undefined) {
       // The metadata of an ordinary member varies from one rebalance to the next.
@@ -153,7 +166,7 @@ export class GroupMemory implements ConsumerMemory {
 
   admitsTarget(group: ConsumerGroup, topics: TopicsView): boolean {
     const added = partitionsOf(group.subscribedTopics(), topics) - assignedCount(group)
-    return this.#admitsGrowth(group, added * ASSIGNED_BYTES)
+    return this.#admitsGrowth(group, added * ASSIGNED_BYTES - (this.#reserved.get(group.groupId) ?? 0))
   }
 
   admitsMatches(group: ConsumerGroup, regex: string, names: ReadonlyArray<string>): boolean {
@@ -176,6 +189,7 @@ export class GroupMemory implements ConsumerMemory {
       this.#count("share_groups", groupId, group?.type === "share" ? bytes : 0)
     }
     if (this.#changed.size > 0) this.#changed.clear()
+    if (this.#reserved.size > 0) this.#reserved.clear()
     if (costlyAssertions) this.#assertCurrent()
     return { ...this.#sums }
   }

@@ -6,6 +6,8 @@ import { assert } from "../base/Assert.ts"
 
 /** The state of a group looks back on at most this much of its commits. */
 export const IDLE_MS = 600_000
+/** A place moves at most this often. A large `Map` gets slow if one key is deleted and set again and again. */
+const MOVE_MS = 10_000
 
 export interface Cached {
   /** Frees the state. The cache has already forgotten it. */
@@ -14,7 +16,7 @@ export interface Cached {
 
 interface Place {
   readonly owner: object
-  readonly bytes: number
+  bytes: number
   readonly usedMs: number
 }
 
@@ -35,6 +37,13 @@ export class DisplayCache {
 
   /** Returns whether the state may have this size. Otherwise it keeps the place that it has. A size of 0 removes it. */
   keep(owner: object, state: Cached, bytes: number, nowMs: number): boolean {
+    const place = this.#places.get(state)
+    if (place !== undefined && bytes > 0 && nowMs - place.usedMs < MOVE_MS) {
+      if (!this.#makeRoom(bytes - place.bytes, nowMs)) return false
+      this.#bytes += bytes - place.bytes
+      place.bytes = bytes
+      return true
+    }
     const before = this.#remove(state)
     const fits = this.#makeRoom(bytes, nowMs)
     const kept = fits ? bytes : before

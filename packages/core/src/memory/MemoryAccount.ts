@@ -63,10 +63,11 @@ export interface Room {
   readonly admit: (kind: StateKind, bytes: number, claim: Claim) => Problem | undefined
   /** See `DisplayCache.keep`. */
   readonly keep: (state: Cached, bytes: number, nowMs: number) => boolean
+  readonly isHeapFull: boolean
 }
 
 /** For a state machine that a test runs without a node. */
-export const UNLIMITED_ROOM: Room = { admit: () => undefined, keep: () => true }
+export const UNLIMITED_ROOM: Room = { admit: () => undefined, keep: () => true, isHeapFull: false }
 
 export interface AccountOptions {
   readonly limitBytes: number
@@ -103,6 +104,10 @@ export class Ledger implements Room {
   constructor(account: MemoryAccount, tenancy: () => Tenancy) {
     this.account = account
     this.tenancy = tenancy
+  }
+
+  get isHeapFull(): boolean {
+    return this.account.isHeapFull
   }
 
   keep(state: Cached, bytes: number, nowMs: number): boolean {

@@ -116,7 +116,7 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartit
     label: "rebalancing",
     summary: "The group is reassigning its partitions.",
     remedy:
-      "Wait for the rebalance. If it lasts or repeats, look for a member that restarts, or that exceeds max.poll.interval.ms.",
+      "Wait for the rebalance. If it lasts or repeats, look for a member that restarts, or that exceeds max.poll.interval.ms. A node whose memory is full also delays it.",
     sentence: (state) =>
       `The group is rebalancing${state.forMs === undefined ? "" : `, and has not advanced${lasting(state)}`}.`
   },

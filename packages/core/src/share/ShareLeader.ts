@@ -31,6 +31,14 @@ import { type FetchContext, type FetchTarget, NOT_AUTHORIZED, WaitingFetch } fro
 /** The interval at which claims are checked and unused partitions are unloaded. */
 const SWEEP_INTERVAL_MS = 5_000
 
+/** The heap of a partition that a group uses here, when all groups get records at once, and of its place in a session. */
+const LED_BYTES = 4_500
+const SESSION_BYTES = 400
+
+/** Estimates the heap of all share leaders of a node. */
+export const leaderBytes = ({ ledPartitions, sessionPartitions }: ShareStatistics): number =>
+  ledPartitions * LED_BYTES + sessionPartitions * SESSION_BYTES
+
 const LOCKS_LOST: ShareError = {
   errorCode: ErrorCode.INVALID_RECORD_STATE,
   message: "The member holds no records of this partition. Locks end when the partition's leader changes."
@@ -48,6 +56,8 @@ export interface ShareEnvironment<Log extends ShareLog> {
   readonly statistics: ShareStatistics
   /** Returns how many bytes of responses may wait for a commit, given what the node's other groups hold. */
   readonly roomBytes: () => number
+  /** Returns why `leaderBytes` must not grow by this much. */
+  readonly admit: (bytes: number) => string | undefined
   /** Returns the log of a partition that this node leads, or else an error code. */
   readonly openLog: (id: SharePartitionId) => Log | ErrorCode
   /** Called when the log has lost records that the group had not finished. */
@@ -93,7 +103,7 @@ export class ShareLeader<Log extends ShareLog> {
   }
 
   request(request: ShareRequest, now: number, respond: (result: ShareResult) => void): void {
-    const session = this.#sessions.accept(request, this.#environment.sessionsMax)
+    const session = this.#sessions.accept(request, this.#environment.sessionsMax, this.#admit)
     if ("errorCode" in session) return respond(failedResult(session))
     // Responses are sent in order, so an earlier fetch must not keep this request waiting.
     this.#endFetch(request.memberId)
@@ -110,6 +120,12 @@ export class ShareLeader<Log extends ShareLog> {
     const targets = this.#targetsOf(request, session)
     assert(!this.#fetches.has(request.memberId), "a member must have at most one waiting fetch")
     this.#fetches.set(request.memberId, new WaitingFetch(this.#context, request, session, targets, response, now))
+  }
+
+  readonly #admit = (added: ReadonlyArray<SharePartitionId>): string | undefined => {
+    if (added.length === 0) return undefined
+    const opened = added.filter((id) => !this.#partitions.has(keyOf(id)))
+    return this.#environment.admit(added.length * SESSION_BYTES + opened.length * LED_BYTES)
   }
 
   #acknowledge(
@@ -156,12 +172,14 @@ export class ShareLeader<Log extends ShareLog> {
     if (typeof log === "number") return { errorCode: log }
     const led = new LedPartition(id, log, this.#environment.statistics)
     this.#partitions.set(key, led)
+    this.#environment.statistics.ledPartitions++
     return led
   }
 
   #remove(led: LedPartition<Log>): void {
     assert(this.#partitions.get(keyOf(led)) === led, "a partition must be removed only once")
     this.#partitions.delete(keyOf(led))
+    this.#environment.statistics.ledPartitions--
     this.#pollsAll = true
     led.log.close()
     led.unload(NOT_LEADER)
@@ -257,5 +275,7 @@ export class ShareLeader<Log extends ShareLog> {
   close(): void {
     for (const session of this.#sessions.all.values()) this.#sessions.remove(session)
     for (const led of this.#partitions.values()) led.log.close()
+    this.#environment.statistics.ledPartitions -= this.#partitions.size
+    this.#partitions.clear()
   }
 }

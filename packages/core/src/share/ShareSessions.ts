@@ -29,6 +29,9 @@ export interface ShareSession {
   isOpen: boolean
 }
 
+/** Returns why the node has no memory for these further partitions of a session. */
+type Admit = (added: ReadonlyArray<SharePartitionId>) => string | undefined
+
 export class ShareSessions {
   readonly #sessions = new Map<string, ShareSession>()
   readonly #statistics: ShareStatistics
@@ -42,12 +45,16 @@ export class ShareSessions {
   }
 
   /** Applies a request to its session. The caller removes a session that the request closes. */
-  accept(request: ShareRequest, sessionsMax: number): ShareSession | ShareError {
+  accept(request: ShareRequest, sessionsMax: number, admit: Admit): ShareSession | ShareError {
     const { memberId, epoch, connection, fetch } = request
     let session = this.#sessions.get(memberId)
     const error =
       epochError(request, session) ?? duplicateError(request) ?? this.#limitError(request, session, sessionsMax)
     if (error !== undefined) return error
+    if (fetch !== undefined && epoch !== CLOSE_EPOCH) {
+      const message = admit(request.partitions.filter((id) => session?.partitions.has(keyOf(id)) !== true))
+      if (message !== undefined) return { errorCode: ErrorCode.SHARE_SESSION_LIMIT_REACHED, message }
+    }
     if (session === undefined || epoch === OPEN_EPOCH) {
       if (session !== undefined) this.remove(session)
       session = { memberId, partitions: new Map(), connection, epoch, isOpen: true }

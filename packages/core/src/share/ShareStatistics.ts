@@ -3,6 +3,8 @@ export class ShareStatistics {
   /** The open share sessions, and the partitions in them. */
   sessions = 0
   sessionPartitions = 0
+  /** The partitions that this node serves, once for each group that uses them. */
+  ledPartitions = 0
   /** How often the delivery state of a partition was loaded, and discarded along with its locks. */
   loads = 0
   unloads = 0

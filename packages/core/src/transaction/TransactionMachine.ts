@@ -291,6 +291,9 @@ export class TransactionMachine
     if (command.transactionalId === "")
       return builder.respond(ticket, rejectedResult(command, ErrorCode.INVALID_REQUEST))
     const entry = this.#entries.get(command.transactionalId)
+    // Each abort stays in the heap of its partitions, so a producer that keeps aborting waits while the heap is full.
+    if (entry?.planned?.state === TransactionState.CompleteAbort && this.#room.isHeapFull)
+      return builder.respond(ticket, rejectedResult(command, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS))
     const step = addPartitions(entry?.planned, command, command.partitions, command.clientVersion, builder.now.stampMs)
     builder.respond(ticket, transactionResult(this.#applyStep(builder, entry, step)))
   }

@@ -30,6 +30,7 @@ class Coordinator {
     },
     {
       admit: (_, bytes, claim) => (bytes > 0 && this.full.includes(claim) ? [POLICY_VIOLATION, "Full."] : undefined),
+      isHeapFull: false,
       keep: (state, bytes, nowMs) => this.cache.keep(this, state, bytes, nowMs)
     }
   )
@@ -207,6 +208,29 @@ test("at the ceiling, a classic group can rebalance, but its subscription and it
   expect(coordinator.ask(classicRequests(coordinator).sync(6_000))).toBe(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   coordinator.ask(classicRequests(coordinator).sync(4_999))
   expect(coordinator.machine.classicGroup("g")!.state).toBe("Stable")
+})
+
+test("at the ceiling, a member stores the offsets that it has had before, and retries a further one", () => {
+  const coordinator = new Coordinator()
+  coordinator.ask(commit("g"))
+  coordinator.ask(join("g"))
+  const sync = classicRequests(coordinator).sync(10)
+  coordinator.ask(sync)
+  coordinator.full = ["entry", "growth"]
+  const own = commit("g", { offset: 7, memberId: sync.memberId, generationId: sync.generationId })
+  const command = { ...own, offsets: [own.offsets[0], { ...own.offsets[0], partition: 1 }] }
+  expect(coordinator.machine.decide(1, command as GroupCommand, momentAt(2_000))).toMatchObject({
+    records: [{ partition: 0, value: { offset: 7 } }],
+    responses: [{ response: { errorCodes: [NONE, RETRY] } }]
+  })
+})
+
+test("a join asks only once for the room of its partitions", () => {
+  const coordinator = new Coordinator()
+  coordinator.topics.set("t", 200)
+  coordinator.full = ["growth"]
+  expect(coordinator.ask(beat("ConsumerHeartbeat", "g"))).toBe(NONE)
+  expect(coordinator.machine.consumerGroup("g")!.state).toBe("Stable")
 })
 
 /** Lets a member of the consumer group send a heartbeat after a while, and returns the size of its target. */

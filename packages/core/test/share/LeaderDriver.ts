@@ -114,6 +114,7 @@ export class Response {
 export class LeaderDriver {
   readonly logs = [new MemoryLog()]
   readonly log = this.logs[0]!
+  freeBytes = Number.POSITIVE_INFINITY
   readonly statistics = new ShareStatistics()
   readonly settings: ShareGroupSettings
   /** The kinds of work that stay in progress. */
@@ -148,6 +149,7 @@ export class LeaderDriver {
       settings: () => this.settings,
       sessionsMax: 3,
       roomBytes: () => this.roomBytes,
+      admit: (bytes) => (bytes > this.freeBytes ? "No room." : undefined),
       hasPeers,
       isEmbedded,
       onDeleted: (_, count) => void this.deletions.push(count),

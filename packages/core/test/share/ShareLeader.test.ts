@@ -202,7 +202,7 @@ describe("sessions", () => {
     expect(a.send(false, { epoch: 0 }).text).toBe("INVALID_SHARE_SESSION_EPOCH")
     expect(driver.member("d").fetch().text).toBe("SHARE_SESSION_LIMIT_REACHED")
     for (const member of members) member.disconnect()
-    expect(driver.statistics).toMatchObject({ sessions: 0, sessionPartitions: 0 })
+    expect(driver.statistics).toMatchObject({ sessions: 0, sessionPartitions: 0, ledPartitions: 0 })
     expect(driver.leader.isUnused).toBe(true)
   })
 

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest"
 import { AcknowledgeType } from "../../src/share/Acknowledgements.ts"
+import { leaderBytes } from "../../src/share/ShareLeader.ts"
 import { setUp, WAIT } from "./LeaderDriver.ts"
 
 const BATCHES = [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [AcknowledgeType.ACCEPT] }]
@@ -64,4 +65,18 @@ test("a shutdown uses up no attempt, and frees the sessions and logs", () => {
   driver.failOver()
   expect([driver.statistics.sessions, log.calls.has("close")]).toEqual([0, true])
   expect(driver.member("a").fetch().text).toBe("0-0#1")
+})
+
+test("a session needs room for its partitions, and less if another member has opened them", () => {
+  const { driver, a, b } = setUp([])
+  driver.freeBytes = 1_000
+  expect([a.fetch({ epoch: 0 }).text, leaderBytes(driver.statistics)]).toEqual(["SHARE_SESSION_LIMIT_REACHED", 0])
+  driver.freeBytes = 5_000
+  expect([a.fetch({ epoch: 0 }).text, leaderBytes(driver.statistics)]).toEqual(["ok", 4_900])
+  driver.freeBytes = 1_000
+  expect([b.fetch({ epoch: 0 }).text, leaderBytes(driver.statistics)]).toEqual(["ok", 5_300])
+  driver.freeBytes = 0
+  expect([b.fetch({ epoch: 0 }).text, b.fetch().text]).toEqual(["ok", "ok"])
+  driver.failOver()
+  expect(leaderBytes(driver.statistics)).toBe(0)
 })

@@ -215,6 +215,22 @@ test("an overdue transaction can commit until the next clean-up", () => {
   expect(machine.tick(momentAt(20_000)).records).toMatchObject([{ value: { state: TransactionState.PrepareAbort } }])
 })
 
+test.each([
+  [TransactionState.CompleteCommit, true, "NONE"],
+  [TransactionState.CompleteAbort, false, "NONE"],
+  [TransactionState.CompleteAbort, true, "COORDINATOR_LOAD_IN_PROGRESS"]
+])("after the state %d, and with a full heap (%s), a new transaction gets %s", (state, isHeapFull, expected) => {
+  const config = { timeoutMsMax: () => 60_000, expirationMs: () => 1e9, cleanupIntervalMs: () => 1 }
+  const machine = new TransactionMachine(config, takeProducerId, { ...UNLIMITED_ROOM, isHeapFull })
+  const value = { ...open(2), state, partitions: new Map() }
+  machine.load({ transactionalId: "t", value })
+  machine.loaded(momentAt(0))
+  const { producerId, producerEpoch } = value
+  const command = { transactionalId: "t", producerId, producerEpoch, partitions: PARTITIONS, clientVersion: 2 }
+  const { responses } = machine.decide(1, { _tag: "Enrol", ...command }, momentAt(1))
+  expect(responses).toMatchObject([{ response: { errorCode: ErrorCode[expected as "NONE"] } }])
+})
+
 describe("a coordinator that takes over", () => {
   test.each([
     ["in the future", -1, 0, 100],

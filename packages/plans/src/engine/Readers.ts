@@ -59,13 +59,16 @@ export const GroupsMax: Context.Reference<number> = Context.Reference("chronik/c
 })
 
 /** Lists a broker's groups, in batches of those with members and of those without. */
-const batchesAt = Effect.fnUntraced(function* (connection: Connection) {
+const batchesAt = Effect.fnUntraced(function* (connection: Connection, wants: (groupId: string) => boolean) {
   const { errorCode, groups } = yield* connection.request(ListGroupsApi, { onlyDescribable: true })
   const detail = errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? GROUPS_MISSING : undefined
   if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Listing groups", detail)
-  return [...Map.groupBy(groups, ({ groupState }) => groupState === "Empty")].flatMap(([isEmpty, alike]) =>
-    chunksOf(alike, GROUPS_PER_REQUEST).map((batch) => ({ connection, isEmpty, batch }))
-  )
+  return [
+    ...Map.groupBy(
+      groups.filter(({ groupId }) => wants(groupId)),
+      ({ groupState }) => groupState === "Empty"
+    )
+  ].flatMap(([isEmpty, alike]) => chunksOf(alike, GROUPS_PER_REQUEST).map((batch) => ({ connection, isEmpty, batch })))
 })
 
 /** Omits the groups that need a request of their own, which follows a new coordinator or reports the error. */
@@ -99,6 +102,28 @@ const offsetsOfMany = Effect.fnUntraced(function* (
   return found
 })
 
+/** Returns one read for each batch of these consumer groups. It gives the offsets of all groups of its batch. */
+export const offsetReads = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  groupIds: ReadonlySet<string>
+): Effect.fn.Return<ReadonlyArray<Effect.Effect<Offsets, ClientError>>, ClientError> {
+  const batches = (yield* client.atEach((connection) => batchesAt(connection, (id) => groupIds.has(id)))).flat()
+  const readEach = (ids: Iterable<string>, known?: ReadonlyMap<string, Offsets>) => {
+    const read = (groupId: string): Effect.Effect<Offsets, ClientError> =>
+      known?.has(groupId) ? Effect.succeed(known.get(groupId)!) : storedOffsets(client, { groupId, isShare: false })
+    return Effect.map(Effect.forEach(ids, read, GROUPS_AT_ONCE), (all) => all.flat())
+  }
+  const idsOf = ({ batch }: (typeof batches)[number]): Array<string> => batch.map(({ groupId }) => groupId)
+  const reads = batches.map((one) =>
+    Effect.flatMap(
+      offsetsOfMany(one.connection, one.batch, () => true),
+      (known) => readEach(idsOf(one), known)
+    )
+  )
+  // No broker lists a group while it moves.
+  return [...reads, readEach(groupIds.difference(new Set(batches.flatMap(idsOf))))]
+})
+
 /** The groups with members come first, so that old groups cannot use up the time. */
 function surveyOf(client: KafkaClient, wants: (topic: string) => boolean): Survey {
   const readers = new Map<string, Array<Reader>>()
@@ -117,7 +142,9 @@ function surveyOf(client: KafkaClient, wants: (topic: string) => boolean): Surve
   const run = Effect.gen(function* () {
     let left = yield* GroupsMax
     if (left === 0) return
-    const batches = (yield* client.atEach(batchesAt)).flat().sort((a, b) => Number(a.isEmpty) - Number(b.isEmpty))
+    const batches = (yield* client.atEach((connection) => batchesAt(connection, () => true)))
+      .flat()
+      .sort((a, b) => Number(a.isEmpty) - Number(b.isEmpty))
     let failure: ClientError | undefined
     const note = (error: ClientError) =>
       Effect.sync(() => {

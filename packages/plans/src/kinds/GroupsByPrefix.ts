@@ -7,7 +7,7 @@
  */
 
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { groupPlaces, logsOfPlaces, progressIn } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { logsOfPlaces, progressIn } from "@chronik-effect/client/admin/GroupPositions.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { mayHaveRetryTopic } from "@chronik-effect/client/jobs/JobTopics.ts"
@@ -15,15 +15,14 @@ import { deleteGroupAndRetries } from "@chronik-effect/client/letters/GroupDelet
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
-import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import { requireWhole } from "../engine/Lists.ts"
 import { counted, type Kind, listed, noticesFrom, type PlanEffect, present, warningsFrom } from "../engine/Plan.ts"
+import { offsetReads } from "../engine/Readers.ts"
 import { GROUP_SENTENCES, moverReason } from "./GroupWarnings.ts"
 
 const GROUPS_PER_REQUEST = 500
 const CHECKED_GROUPS_MAX = 1_000
-const GROUPS_PER_CHECK = 16
 
 /** A broker before Kafka 2.6 lists no state, and decides by itself when it gets the deletion. */
 const STATES_WITHOUT_MEMBERS: ReadonlyArray<string> = ["Empty", "Dead", ""]
@@ -76,9 +75,8 @@ const areCaughtUp = Effect.fnUntraced(function* (
   groups: Seen["idle"]
 ): Effect.fn.Return<boolean, ClientError> {
   if (groups.length > CHECKED_GROUPS_MAX || groups.some(isShare)) return false
-  const placesOf = ({ groupId }: GroupAdmin.GroupListing) => groupPlaces(client, { groupId, isShare: false }, [])
-  for (const some of chunksOf(groups, GROUPS_PER_CHECK)) {
-    const places = (yield* Effect.forEach(some, placesOf, { concurrency: "unbounded" })).flat()
+  for (const read of yield* offsetReads(client, new Set(groups.map(({ groupId }) => groupId)))) {
+    const places = yield* read
     const { positions, hasHiddenTopics } = progressIn(yield* logsOfPlaces(client, places, () => true), places, false)
     if (hasHiddenTopics || positions.some(({ lag }) => lag !== 0)) return false
   }

@@ -42,9 +42,7 @@ export const divideMemory = (totalBytes: number) => {
     responseBytes: scaled(256 * MIB),
     /** The responses of one event-loop tick above which pipelined requests take turns. */
     tickResponseBytes: isPlenty ? Number.POSITIVE_INFINITY : share(1024),
-    /** The partitions that are kept for fetches: in sessions, for connections, and while a fetch waits. */
-    fetchTargets: share(8 * KIB, 262_144),
-    /** The requests of the fetches that wait beyond that. */
+    /** The requests of the fetches that wait beyond `HeapBudgets.fetchTargets`. */
     parkedFetchBytes: share(16, 256 * MIB),
     /** Records of share groups that wait for a commit, and the same again for those read ahead from disk. */
     shareBytes: isPlenty ? share(16) : share(32),
@@ -105,6 +103,8 @@ const CACHE_SHARE = 1 / 32
 export interface HeapBudgets {
   /** A heap that is larger than the memory does not help. */
   readonly reachableBytes: number
+  /** The partitions that are kept for fetches: in sessions, for connections, and while a fetch waits. */
+  readonly fetchTargets: number
   /** For state that only serves a display. */
   readonly cacheBytes: number
   /** What stored state can take, and the limit for new entries below it (`core/memory/MemoryAccount`). */
@@ -115,10 +115,11 @@ export interface HeapBudgets {
 export const divideHeap = (totalBytes: number, heapBytes: number, hasPeers: boolean): HeapBudgets => {
   const reachableBytes = Math.min(heapBytes, 0.75 * totalBytes)
   const cacheBytes = Math.floor(CACHE_SHARE * reachableBytes)
-  const fetchBytes = divideMemory(totalBytes).fetchTargets * FETCH_TARGET_BYTES
+  const fetchTargets = Math.floor(Math.max(DIVIDED_BYTES_MIN, Math.min(totalBytes, 2 * heapBytes)) / (8 * KIB))
+  const fetchBytes = fetchTargets * FETCH_TARGET_BYTES
   const otherBytes = RUNTIME_HEAP_BYTES + (hasPeers ? CLUSTER_HEAP_BYTES : 0) + fetchBytes + cacheBytes
   const usableBytes = Math.max(reachableBytes - otherBytes, reachableBytes / 2)
-  return { reachableBytes, cacheBytes, usableBytes, limitBytes: Math.floor(0.8 * usableBytes) }
+  return { reachableBytes, fetchTargets, cacheBytes, usableBytes, limitBytes: Math.floor(0.8 * usableBytes) }
 }
 
 export type MemoryBudgets = ReturnType<typeof divideMemory>

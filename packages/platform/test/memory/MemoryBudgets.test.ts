@@ -1,5 +1,5 @@
 import { expect, it } from "vitest"
-import { divideMemory } from "../../src/memory/MemoryBudgets.ts"
+import { divideHeap, divideMemory } from "../../src/memory/MemoryBudgets.ts"
 
 const MIB = 2 ** 20
 
@@ -24,6 +24,11 @@ it.each([64, 256])("leaves room for the largest batch with %d MiB", (mib) => {
   expect(budgets.replicationBytes).toBeGreaterThan(16 * MIB)
 })
 
-it("limits the partitions of fetches by memory", () => {
-  expect([256, 1024, 4096].map((mib) => divideMemory(mib * MIB).fetchTargets)).toEqual([32_768, 131_072, 262_144])
+it.for([
+  [64, 32, 32_768],
+  [1024, 512, 131_072],
+  [1024, 4096, 131_072],
+  [24_576, 4096, 1_048_576]
+] as const)("with %d MiB and a heap of %d MiB, fetches may keep %d partitions", ([mib, heapMib, count]) => {
+  expect(divideHeap(mib * MIB, heapMib * MIB, false).fetchTargets).toBe(count)
 })

@@ -22,9 +22,11 @@ export interface StoredStateShape {
   readonly openLedger: (tenancy?: () => Tenancy) => Effect.Effect<Ledger, never, Scope.Scope>
   /** A log's replay holds its tombstones, and values that later ones replace, so the logs take turns. */
   readonly loading: Semaphore.Semaphore
+  /** The heap's room for the partitions of fetches. The fetch handler sets `used`. */
+  readonly fetchTargets: { readonly max: number; used: () => number }
 }
 
-export const makeStoredState = (options: AccountOptions): StoredStateShape => {
+export const makeStoredState = (options: AccountOptions & { readonly fetchTargets?: number }): StoredStateShape => {
   const account = new MemoryAccount(options)
   return {
     account,
@@ -33,7 +35,8 @@ export const makeStoredState = (options: AccountOptions): StoredStateShape => {
         Effect.sync(() => account.open(tenancy)),
         (ledger) => Effect.sync(() => account.close(ledger))
       ),
-    loading: Semaphore.makeUnsafe(1)
+    loading: Semaphore.makeUnsafe(1),
+    fetchTargets: { max: options.fetchTargets ?? Number.MAX_SAFE_INTEGER, used: () => 0 }
   }
 }
 

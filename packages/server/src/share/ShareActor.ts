@@ -71,6 +71,7 @@ export class ShareActor {
     this.leader = new ShareLeader({
       settings: () => this.#settings,
       sessionsMax,
+      admit: services.admit,
       hasPeers,
       isEmbedded,
       isStopping: () => services.isStopping,

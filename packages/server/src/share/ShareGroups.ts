@@ -5,13 +5,8 @@
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ShareCall, ShareInspection, ShareReply } from "@chronik-effect/core/peer/PeerMessage.ts"
-import {
-  failedResult,
-  keyOf,
-  OPEN_EPOCH,
-  type ShareRequest,
-  type ShareResult
-} from "@chronik-effect/core/share/ShareRequest.ts"
+import { leaderBytes } from "@chronik-effect/core/share/ShareLeader.ts"
+import { keyOf, type ShareRequest, type ShareResult } from "@chronik-effect/core/share/ShareRequest.ts"
 import { ShareStatistics } from "@chronik-effect/core/share/ShareStatistics.ts"
 import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
@@ -42,11 +37,6 @@ const UNAVAILABLE: ShareReply = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE
 const COLD_READS_MAX = 4
 const REFUND_TIMEOUT_MS = 5_000
 const DELETION_CHECK_MS_MIN = 1_000
-
-const HEAP_FULL = failedResult({
-  errorCode: ErrorCode.SHARE_SESSION_LIMIT_REACHED,
-  message: 'The node opens no share session, because its heap is full. Run "chronik-effect doctor".'
-})
 
 export class ShareGroups extends Context.Service<
   ShareGroups,
@@ -118,11 +108,9 @@ const make = Effect.gen(function* () {
   yield* watchDeletions(services)
   const retention = yield* Retention
   retention.respect(unfinishedJobs(services))
-  const { account } = yield* StoredState
   return ShareGroups.of({
     request: (groupId, request) =>
       Effect.suspend(() => {
-        if (request.epoch === OPEN_EPOCH && account.isHeapFull) return Effect.succeed(HEAP_FULL)
         const known = connections.get(request.connection)
         if (known !== groupId) connections.set(request.connection, known === undefined ? groupId : null)
         return (actors.get(groupId) ?? start(groupId)).request(request)
@@ -166,6 +154,18 @@ const watchDeletions = Effect.fnUntraced(function* (services: ShareServices) {
   )
 })
 
+/** Counts the share leaders in the node's account. What they admit is in the statistics at once, so nothing is held. */
+const makeAdmit = Effect.fnUntraced(function* (statistics: ShareStatistics) {
+  const ledger = yield* (yield* StoredState).openLedger()
+  ledger.measure = () => ({ share_partitions: leaderBytes(statistics) })
+  ledger.account.loaded(ledger)
+  return (bytes: number): string | undefined => {
+    const problem = ledger.admit("share_partitions", bytes, "growth")
+    ledger.settle()
+    return problem?.[1]
+  }
+})
+
 const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, ShareActor>) {
   const { nodeId, isEmbedded = false, durability } = yield* NodeConfig
   const partitions = yield* Partitions
@@ -195,12 +195,14 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
   }
   if (peers !== undefined) yield* peers.serve("Share", ({ request }) => serve(request))
 
+  const statistics = new ShareStatistics()
   const services: ShareServices = {
     metadata,
     partitions,
     tiers: yield* TieredLogs,
     deadlines: yield* Deadlines,
-    statistics: new ShareStatistics(),
+    statistics,
+    admit: yield* makeAdmit(statistics),
     hasPeers: peers !== undefined,
     isEmbedded: isEmbedded && durability !== "ephemeral",
     isStopping: false,

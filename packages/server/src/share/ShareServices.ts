@@ -24,6 +24,8 @@ export interface ShareServices {
   isStopping: boolean
   readonly coldReads: Semaphore.Semaphore
   readonly memory: ShareMemory
+  /** Returns why the node's account has no room for this growth of its share leaders. */
+  readonly admit: (bytes: number) => string | undefined
   readonly warnOfDeletion: WarnOfDeletion
   readonly spawn: Spawn
   /** Runs short-lived work, which ends when the node stops. */

@@ -14,6 +14,9 @@ import {
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { type ConsumerContext, write } from "./ConsumerContext.ts"
 
+/** Asking for room takes a pass over all members. */
+const ROOM_INTERVAL_MS = 1_000
+
 /** Recomputes the target if it is older than the group epoch, the assignment interval has passed, and it has room. */
 export const refreshTarget = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ConsumerGroup): void => {
   if (group.epoch <= group.targetEpoch || !isDue(context, builder, group)) return
@@ -23,6 +26,7 @@ export const refreshTarget = (context: ConsumerContext, builder: GroupDecisionBu
     write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMetadata", groupId, value })
   }
   if (!context.memory.admitsTarget(group, context.environment.topics())) {
+    group.roomDueAt = builder.now.timerMs + ROOM_INTERVAL_MS
     // The members wait with the present target. They need an epoch above 0, which would mean "join".
     if (group.targetEpoch === 0) writeEpoch(group.epoch - 1)
     return
@@ -40,6 +44,7 @@ export const refreshTarget = (context: ConsumerContext, builder: GroupDecisionBu
  * the group is not left without an assignment.
  */
 const isDue = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ConsumerGroup): boolean => {
+  if (group.targetEpoch > 0 && builder.now.timerMs < group.roomDueAt) return false
   if (group.targets.size === 0) return true
   const age = builder.now.stampMs - group.targetTimestamp
   return (

@@ -36,7 +36,7 @@ export const MEMBERS_MAX = 100_000
 /** The maximum number of protocols that one member can offer. Real clients send one to four. */
 export const PROTOCOLS_MAX = 128
 
-/** The estimated heap of a classic member with a few topics and a hundred partitions. */
+/** The estimated heap of a classic member with one assignor, a few topics and fifty partitions. */
 export const ORDINARY_MEMBER_BYTES = 1_600
 
 /** The estimated heap of a group of any type, with room for one ordinary member, and without offsets. */

@@ -49,12 +49,14 @@ export class ConsumerGroup {
   readonly #owners = new Map<string, Map<number, number>>()
   #classicMembers = 0
   /**
-   * The value of `ConsumerContext.topicChanges` at the last subscription refresh. This field and the next are not
+   * The value of `ConsumerContext.topicChanges` at the last subscription refresh. This field and the next two are not
    * stored in the log.
    */
   topicsSeen = -1
   /** When a postponed refresh of the regular expressions is due. */
   regexesDueAt = Number.POSITIVE_INFINITY
+  /** When a target that has found no room may ask again. */
+  roomDueAt = Number.NEGATIVE_INFINITY
 
   constructor(groupId: string) {
     this.groupId = groupId

@@ -30,6 +30,10 @@ const WARNING_RATIO = 0.8
 const CHECK_INTERVAL_MS = 60_000
 const CHECKS_PER_WARNING = 60
 
+const FETCHES_ADVICE =
+  "Further consumers get new records only after their maximum wait. Close the consumers that an application has leaked, " +
+  "or give the node more memory."
+
 /** Names the kind that fills the account, who has recently added most to it, and how to make room. */
 const memoryAdvice = ({ adders }: MemoryAccount, charged: Record<StateKind, number>): string => {
   const kind = KIND_NAMES.reduce((most, one) => (charged[one] > charged[most] ? one : most))
@@ -44,13 +48,14 @@ const memoryAdvice = ({ adders }: MemoryAccount, charged: Record<StateKind, numb
 
 /** The limits that raise a condition. */
 const enforcedLimits = Effect.gen(function* () {
-  const { account } = yield* StoredState
+  const { account, fetchTargets } = yield* StoredState
   const image = (yield* MetadataStore).image()
   const nowMs = yield* Clock.currentTimeMillis
   const tokens = HashMap.reduce(image.delegationTokens, 0, (sum, token) => sum + Number(!hasExpired(token, nowMs)))
   const usages: ReadonlyArray<LimitUsage> = [
     ["memory", account.chargedBytes, account.limitBytes, memoryAdvice(account, account.chargedByKind())],
     producerUsage(yield* PartitionStores),
+    ["fetch_partitions", fetchTargets.used(), fetchTargets.max, FETCHES_ADVICE],
     ["group_configs", HashMap.size(image.groupConfigs), NAMED_RESOURCES_MAX, GROUP_CONFIGS_ADVICE],
     ["client_metrics", HashMap.size(image.clientMetrics), NAMED_RESOURCES_MAX, SUBSCRIPTIONS_ADVICE],
     ["acls", HashMap.size(image.acls), ACLS_MAX, "Delete unused ACLs, or use prefixed ones."],

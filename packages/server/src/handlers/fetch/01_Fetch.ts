@@ -37,7 +37,6 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { FetchApi, FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
-import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Context, Effect, type Scope, Semaphore } from "effect"
 import { Deadlines } from "../../actor/Deadlines.ts"
@@ -107,14 +106,15 @@ const makeServices = Effect.gen(function* () {
   const { broker, archive } = config
   const context = yield* Effect.context<Scope.Scope>()
   const random = new Prng(clock.currentTimeMillisUnsafe())
-  const { account } = yield* StoredState
+  const { account, fetchTargets } = yield* StoredState
   const sessions = new FetchSessions(
     broker.integer(SESSION_SLOTS),
     SESSION_EVICTION_MS,
     () => random.uint32() >>> 1,
-    MEMORY.fetchTargets,
+    fetchTargets.max,
     () => account.isHeapFull
   )
+  fetchTargets.used = () => sessions.targetsInUse(monotonicMsOf(clock))
   const turn = new EventLoopTick()
   const { image } = yield* MetadataStore
   const { budget: workBudget } = yield* Wal

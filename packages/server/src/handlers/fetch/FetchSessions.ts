@@ -71,6 +71,14 @@ export class FetchSessions {
     return this.#targets
   }
 
+  /** Returns the number of partitions that cannot be evicted. */
+  targetsInUse(nowMillis: number): number {
+    let count = this.#connectionTargets + this.#heldTargets
+    for (const { kept, usedMillis } of this.#sessions.values())
+      if (nowMillis - usedMillis < this.#evictAfterMillis) count += kept.targets.size
+    return count
+  }
+
   /** Returns the context of a request, or the top-level error code of its response. */
   open(
     sessionId: number,
