@@ -29,6 +29,8 @@ import { type Look, listed, warningsFrom } from "./Plan.ts"
 import { upTo } from "./Wording.ts"
 
 const GROUPS_PER_REQUEST = 128
+/** For groups that may have filled a node, which then has little room for their responses. */
+const GROUPS_PER_READ = 32
 const BATCHES_AT_ONCE = { concurrency: 3 }
 const GROUPS_AT_ONCE = { concurrency: 16 }
 
@@ -107,7 +109,9 @@ export const offsetReads = Effect.fnUntraced(function* (
   client: KafkaClient,
   groupIds: ReadonlySet<string>
 ): Effect.fn.Return<ReadonlyArray<Effect.Effect<Offsets, ClientError>>, ClientError> {
-  const batches = (yield* client.atEach((connection) => batchesAt(connection, (id) => groupIds.has(id)))).flat()
+  const batches = (yield* client.atEach((connection) => batchesAt(connection, (id) => groupIds.has(id))))
+    .flat()
+    .flatMap((one) => chunksOf(one.batch, GROUPS_PER_READ).map((batch) => ({ ...one, batch })))
   const readEach = (ids: Iterable<string>, known?: ReadonlyMap<string, Offsets>) => {
     const read = (groupId: string): Effect.Effect<Offsets, ClientError> =>
       known?.has(groupId) ? Effect.succeed(known.get(groupId)!) : storedOffsets(client, { groupId, isShare: false })
