@@ -98,7 +98,7 @@ export const KINDS: Readonly<Record<StateKind, Kind>> = {
         label: "classic",
         what: "a classic group that its member has left",
         bug: Bugs.joinClassic(true),
-        use: Bugs.inTurn(Bugs.joinClassic(false), Bugs.read),
+        use: Bugs.inTurn(Bugs.joinClassic(true), Bugs.read),
         reserve: WITHOUT_MEMBER,
         sample: 2_000
       },
