@@ -1,5 +1,6 @@
 /** A start needs memory for the present state, and not for what one log once held. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { expect, it } from "vitest"
 import { untilSuccess } from "../support/Until.ts"
 import * as Bugs from "./Bugs.ts"
@@ -24,8 +25,13 @@ const deleting =
     }
   }
 
-const deleteGroups = async (nodes: SmallNodes): Promise<void> =>
+const deleteGroups = async (nodes: SmallNodes): Promise<void> => {
+  // The plan of the deletion reads the offsets like this.
+  const request = { groups: [{ groupId: "kept", topics: null }], omitsMetadata: true }
+  const { topics } = (await (await nodes.peer()).call(OffsetFetchApi, 8, request)).groups[0]!
+  expect(topics[0]!.partitions[0]).toMatchObject({ committedOffset: 0, metadata: "" })
   expect(await nodes.command("group", "delete", "--prefix", PREFIX, "--yes")).toMatchObject({ code: 0 })
+}
 
 const deleteSchemas = deleting(
   (name) => `/subjects/${name}`,

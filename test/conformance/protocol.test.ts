@@ -89,6 +89,7 @@ const ourDefault = ({ defaultValue, type }: Field<unknown>): string =>
 const OWN_FIELDS = [
   "topics.partitions.acknowledgementBatches.standsFor",
   "groups.topics.partitions.deleted",
+  "omitsMetadata",
   "onlyDescribable",
   "list",
   "listVisibility",

@@ -29,8 +29,6 @@ import { type Look, listed, warningsFrom } from "./Plan.ts"
 import { upTo } from "./Wording.ts"
 
 const GROUPS_PER_REQUEST = 128
-/** For groups that may have filled a node, which then has little room for their responses. */
-const GROUPS_PER_READ = 32
 const BATCHES_AT_ONCE = { concurrency: 3 }
 const GROUPS_AT_ONCE = { concurrency: 16 }
 
@@ -83,7 +81,8 @@ const offsetsOfMany = Effect.fnUntraced(function* (
   const version = connection.versionOf(OffsetFetchApi)
   const groups = batch.flatMap(({ groupId, groupType }) => (groupType === "share" ? [] : { groupId, topics: null }))
   if (typeof version !== "number" || version < MANY_GROUPS_FROM || groups.length === 0) return found
-  const result = yield* Effect.result(connection.requestIn(OffsetFetchApi, Math.min(version, BY_NAME_MAX), { groups }))
+  const request = { groups, omitsMetadata: true }
+  const result = yield* Effect.result(connection.requestIn(OffsetFetchApi, Math.min(version, BY_NAME_MAX), request))
   for (const group of result._tag === "Success" ? result.success.groups : []) {
     const rows = group.topics
       .filter(({ name }) => wants(name))
@@ -109,9 +108,7 @@ export const offsetReads = Effect.fnUntraced(function* (
   client: KafkaClient,
   groupIds: ReadonlySet<string>
 ): Effect.fn.Return<ReadonlyArray<Effect.Effect<Offsets, ClientError>>, ClientError> {
-  const batches = (yield* client.atEach((connection) => batchesAt(connection, (id) => groupIds.has(id))))
-    .flat()
-    .flatMap((one) => chunksOf(one.batch, GROUPS_PER_READ).map((batch) => ({ ...one, batch })))
+  const batches = (yield* client.atEach((connection) => batchesAt(connection, (id) => groupIds.has(id)))).flat()
   const readEach = (ids: Iterable<string>, known?: ReadonlyMap<string, Offsets>) => {
     const read = (groupId: string): Effect.Effect<Offsets, ClientError> =>
       known?.has(groupId) ? Effect.succeed(known.get(groupId)!) : storedOffsets(client, { groupId, isShare: false })

@@ -7,7 +7,7 @@
  */
 
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { type GroupPlaces, logsOfPlaces, progressIn } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { logsOfPlaces, progressIn } from "@chronik-effect/client/admin/GroupPositions.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { mayHaveRetryTopic } from "@chronik-effect/client/jobs/JobTopics.ts"
@@ -17,16 +17,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
 import { requireWhole } from "../engine/Lists.ts"
-import {
-  counted,
-  type Kind,
-  type Look,
-  listed,
-  noticesFrom,
-  type PlanEffect,
-  present,
-  warningsFrom
-} from "../engine/Plan.ts"
+import { counted, type Kind, listed, noticesFrom, type PlanEffect, present, warningsFrom } from "../engine/Plan.ts"
 import { offsetReads } from "../engine/Readers.ts"
 import { GROUP_SENTENCES, moverReason } from "./GroupWarnings.ts"
 
@@ -81,22 +72,15 @@ const isShare = ({ groupType }: GroupAdmin.GroupListing): boolean => groupType.t
 /** A share group may have waiting jobs besides its lag. */
 const areCaughtUp = Effect.fnUntraced(function* (
   client: KafkaClient,
-  groups: Seen["idle"],
-  look: Look
-): Effect.fn.Return<boolean> {
+  groups: Seen["idle"]
+): Effect.fn.Return<boolean, ClientError> {
   if (groups.length > CHECKED_GROUPS_MAX || groups.some(isShare)) return false
-  const hasNoLag = (places: GroupPlaces) =>
-    Effect.map(
-      logsOfPlaces(client, places, () => true),
-      (logs) => {
-        const { positions, hasHiddenTopics } = progressIn(logs, places, false)
-        return !hasHiddenTopics && positions.every(({ lag }) => lag === 0)
-      }
-    )
-  const check = { _tag: "all-offsets" } as const
-  const reads = yield* look(check, offsetReads(client, new Set(groups.map(({ groupId }) => groupId))))
-  for (const read of reads ?? []) if ((yield* look(check, Effect.flatMap(read, hasNoLag))) !== true) return false
-  return reads !== undefined
+  for (const read of yield* offsetReads(client, new Set(groups.map(({ groupId }) => groupId)))) {
+    const places = yield* read
+    const { positions, hasHiddenTopics } = progressIn(yield* logsOfPlaces(client, places, () => true), places, false)
+    if (hasHiddenTopics || positions.some(({ lag }) => lag !== 0)) return false
+  }
+  return true
 })
 
 function count(deletions: Deletions, group: string, error: ClientError | undefined): void {
@@ -151,7 +135,7 @@ export const deleteGroupsByPrefix: Kind<PrefixChange, Seen, Deletions> = {
       active: active.map(({ groupId }) => groupId).sort(),
       topics: topics.flatMap(({ name }) => name ?? []),
       isComplete,
-      areCaughtUp: yield* areCaughtUp(client, idle, look)
+      areCaughtUp: (yield* look({ _tag: "all-offsets" }, areCaughtUp(client, idle))) === true
     }
   }),
   decide: ({ idle, topics, areCaughtUp }, { prefix }) => {

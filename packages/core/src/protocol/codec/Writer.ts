@@ -28,11 +28,8 @@ const utf8 = new TextEncoder()
 const uuidSlots: Array<string> = new Array(256).fill("")
 const uuidBytes = new Uint8Array(256 * 16)
 
-const NOT_ASCII = /[\u0080-\uffff]/
-
 const utf8Length = (text: string): number => {
   let length = text.length
-  if (!NOT_ASCII.test(text)) return length
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i)
     if (unit < 0x80) continue

@@ -38,7 +38,9 @@ export const OffsetFetchRequest = message(
         { nullable: true }
       )
     }),
-    requireStable: bool("7+")
+    requireStable: bool("7+"),
+    /** chronik-effect only: returns empty metadata, which can otherwise be most of the response. */
+    omitsMetadata: bool("8+", { tag: 30_000, ignorable: true })
   }
 )
 export type OffsetFetchRequest = TypeOf<typeof OffsetFetchRequest>

@@ -52,7 +52,10 @@ export const make = Effect.gen(function* () {
         const byId = apiVersion >= BY_ID_FROM
         return Effect.map(
           forEachGroup(request.groups, (requested) => fetchGroup(requested, request.requireStable, byId)),
-          (responses) => ({ throttleTimeMs: 0, groups: responses })
+          (responses) => ({
+            throttleTimeMs: 0,
+            groups: request.omitsMetadata ? responses.map(withoutMetadata) : responses
+          })
         )
       }
       const image = metadata.image()
@@ -113,6 +116,14 @@ const withIds = (
       : fetched[next++]!
   )
 }
+
+const withoutMetadata = <Group extends { readonly topics: ReadonlyArray<FetchedTopic> }>(group: Group): Group => ({
+  ...group,
+  topics: group.topics.map((topic) => ({
+    ...topic,
+    partitions: topic.partitions.map((partition) => ({ ...partition, metadata: "" }))
+  }))
+})
 
 const rejectedTopics = (topics: ReadonlyArray<OffsetsOfTopic>, errorCode: ErrorCode): ReadonlyArray<FetchedTopic> =>
   topics.map((topic) => rejectedTopic(topic, errorCode))
