@@ -26,6 +26,7 @@ describe.runIf(process.platform === "linux")(
   "a node with 256 MiB archives, sweeps, scrubs and serves any offset",
   () => {
     test("of 3 TB in 104 partitions", () => check(3, 104, { rounds: 2, reads: 50 }, 224))
+    // The limit is higher for the partitions and the load. With 3 TB, this case needs as much: 223 to 228 MiB.
     test("of 30 TB in 1,000 partitions", { tags: ["full"], timeout: 1_200_000 }, () =>
       check(30, 1_000, { rounds: 8, reads: 100 }, 240)
     )
