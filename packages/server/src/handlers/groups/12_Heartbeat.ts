@@ -13,7 +13,7 @@ import { Effect } from "effect"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import type { Handler } from "../request/Handler.ts"
 
-/** Some clients end at this error, so Kafka reports success instead. A load starts all sessions anew. */
+/** Some clients treat this error as fatal, so Kafka reports success instead. A load resets all session timers. */
 const LOADING = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 
 export const make = Effect.gen(function* () {
