@@ -49,15 +49,15 @@ export const NOT_RUNNING = new RegistryError(
 )
 const DEFECT = new RegistryError(Code.STORE_FAILED, "Internal error. See the node's log for details.")
 
-const makeRead = (log: SchemaLog, runTask: RunTask) => {
-  const catchUp = Semaphore.makeUnsafe(CATCH_UPS_MAX).withPermit(sharingRuns(log.catchUp))
+const makeRead = Effect.fnUntraced(function* (log: SchemaLog, runTask: RunTask) {
+  const catchUp = Semaphore.makeUnsafe(CATCH_UPS_MAX).withPermit(yield* sharingRuns(log.catchUp))
   const now = <A>(run: Step<A>) => Effect.suspend(() => runTask(run(log.replayed.state)))
   const current = Effect.fnUntraced(function* <A>(run: Step<A>) {
     const timeoutMs = log.replayed.isLoaded ? CATCH_UP_MS : WRITE_MS_MAX
     if (Option.isSome(yield* Effect.timeoutOption(catchUp, timeoutMs))) return yield* now(run)
     const unavailable = new RegistryError(
       Code.NO_LEADER,
-      `This node cannot read the topic ${SCHEMAS_TOPIC} (${log.lastError}). Check "chronik-effect cluster status", and try again.`
+      `This node cannot read the topic ${SCHEMAS_TOPIC} (${log.obstacle}). Check "chronik-effect cluster status", and try again.`
     )
     return yield* Effect.fail(unavailable)
   })
@@ -68,7 +68,7 @@ const makeRead = (log: SchemaLog, runTask: RunTask) => {
       () => current(run)
     )
   return { atOnce, current }
-}
+})
 
 const probe = Effect.fnUntraced(function* (log: SchemaLog): Effect.fn.Return<RegistryHealth> {
   if (log.placement === undefined) return "readable"
@@ -111,7 +111,7 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
   const inScope = Fiber.runIn(yield* Effect.scope)
   const fork = <A>(effect: Effect.Effect<A>): Fiber.Fiber<A> => inScope(runFork(effect))
   const writeAtLeader = yield* makeWrites(log, write, yield* makeForward(write, clusterId))
-  const read = makeRead(log, runners.reads)
+  const read = yield* makeRead(log, runners.reads)
   const withinWriteLimits = makeWriteLimits()
   const { adders } = (yield* StoredState).account
   const warnAboutParameters = makeParameterWarnings()

@@ -95,10 +95,8 @@ export class SchemaLog {
   #warnings: Array<string> = []
   #warningsLeft = WARNINGS_MAX
   #warningsRenewedMs = Number.NEGATIVE_INFINITY
-  /** Why the last session has failed. */
-  lastError = "it has no leader"
-  /** Since when every session with the current leader has failed. */
-  #failingSinceMicros: number | undefined
+  /** Since when every session with the current leader has failed, and why the last one has. */
+  #failing: { readonly sinceMicros: number; readonly message: string } | undefined
 
   /** `highestIds` is shared with earlier states: clients may still have those ids in their caches. */
   static readonly make = Effect.fnUntraced(function* (highestIds: Map<string, number>) {
@@ -116,7 +114,7 @@ export class SchemaLog {
     const waitsFor = () =>
       log.#placement === undefined || log.#queries !== undefined
         ? undefined
-        : `${SCHEMAS_TOPIC} cannot be read (${log.lastError})`
+        : `${SCHEMAS_TOPIC} cannot be read (${log.obstacle})`
     yield* supervise({ name: "schema reader", part: "registry", restart: withBackoff, onDown, waitsFor }, log.#follow())
     return log
   })
@@ -147,6 +145,12 @@ export class SchemaLog {
   /** Undefined if the topic does not exist. The value is replaced when the topic or its leader changes. */
   get placement(): Placement | undefined {
     return this.#placement
+  }
+
+  /** Why the state may be behind the topic. */
+  get obstacle(): string {
+    if (this.#placement === undefined || this.#placement.leader < 0) return "it has no leader"
+    return this.#failing?.message ?? "its leader or the controller is slow or unreachable"
   }
 
   /** Completes when the placement is no longer this one. */
@@ -194,13 +198,13 @@ export class SchemaLog {
     const topic = this.#store.image().topic(SCHEMAS_TOPIC)
     if (topic === undefined || topic.configs.get(IMPORT_SOURCE)) return []
     const nowMicros = monotonicMicros()
-    const isFailing = nowMicros - (this.#failingSinceMicros ?? nowMicros) > TIMEOUT_MS * 1_000
+    const isFailing = nowMicros - (this.#failing?.sinceMicros ?? nowMicros) > TIMEOUT_MS * 1_000
     const place = { topic: SCHEMAS_TOPIC, partition: 0 }
     const unreadable: NodeReason = {
       _tag: "internal-log-unreadable",
       reader: "registry",
       ...place,
-      cause: this.lastError
+      cause: this.obstacle
     }
     return [topicProblem(topic, this.#store.brokerConfig()) ?? [], isFailing ? unreadable : []].flat()
   }
@@ -230,7 +234,7 @@ export class SchemaLog {
       leaderEpoch: partition!.leaderEpoch
     }
     this.#queries = undefined
-    this.#failingSinceMicros = undefined
+    this.#failing = undefined
     if (topic?.topicId !== this.#replayed.topicId) this.#startOver(topic?.topicId)
     this.#notify()
   }
@@ -260,8 +264,7 @@ export class SchemaLog {
   }
 
   #failed({ code, message }: ClientError): void {
-    this.lastError = message
-    this.#failingSinceMicros ??= monotonicMicros()
+    this.#failing = { sinceMicros: this.#failing?.sinceMicros ?? monotonicMicros(), message }
     if (code === ErrorCode.OFFSET_OUT_OF_RANGE) this.#startOver(this.#replayed.topicId)
   }
 
@@ -306,7 +309,7 @@ export class SchemaLog {
         this.#notify()
         // The broker closes an idle connection. The session then starts again.
         // After a failure, the first fetch does not wait for new records, so that its success is known at once.
-        const waitMs = this.#failingSinceMicros === undefined ? FETCH_WAIT_MS : 0
+        const waitMs = this.#failing === undefined ? FETCH_WAIT_MS : 0
         const fetched: Fetched = yield* Effect.raceFirst(fetchFrom(replayed.offset, waitMs), queries.closed)
         if (replayed.isLoaded) this.#renewWarnings(yield* Clock.currentTimeMillis)
         const next = visitBatches(fetched, replayed.offset, (bytes, pos) => this.#replay(replayed, bytes, pos))
@@ -314,7 +317,7 @@ export class SchemaLog {
         if (costlyAssertions) assert(next >= replayed.offset, "no record may be replayed twice")
         replayed.offset = next
         if (next >= (replayed.survey?.tombstones.endOffset ?? 0)) replayed.survey = undefined
-        this.#failingSinceMicros = undefined
+        this.#failing = undefined
         for (const warning of this.#warnings.splice(0)) yield* Effect.logWarning(warning)
         if (!replayed.isLoaded) this.ledger.account.loading(this.ledger)
         if (next < fetched.highWatermark) yield* nextSlice

@@ -1,24 +1,29 @@
 /** Lets concurrent reads share one query for the end of `_schemas`. */
-import { Effect, Latch } from "effect"
+import { Deferred, Effect, type Scope } from "effect"
 
 /**
- * Completes once a run of `effect` has completed that started after the call. A run that started earlier could miss a
- * write. One caller at a time runs the effect. If it is interrupted, another caller starts again.
+ * Returns an effect that completes once a run of `effect` has completed that started after the call. A run that started
+ * earlier could miss a write. The runs have their own fiber: on a busy node, the oldest caller is always about to time
+ * out, so a run that ended with its caller would never complete.
  */
-export const sharingRuns = (effect: Effect.Effect<void>): Effect.Effect<void> => {
-  const idle = Latch.makeUnsafe(true)
-  let [started, completed] = [0, 0]
-  const runOrWait = Effect.acquireUseRelease(
-    idle.close,
-    (isMine) => {
-      if (!isMine) return idle.await
-      started++
-      return Effect.map(effect, () => (completed = started))
-    },
-    (isMine) => (isMine ? Effect.asVoid(idle.open) : Effect.void)
-  )
-  return Effect.suspend(() => {
-    const before = started
-    return Effect.whileLoop({ while: () => completed <= before, body: () => runOrWait, step: () => {} })
+export const sharingRuns = Effect.fnUntraced(function* (
+  effect: Effect.Effect<void>
+): Effect.fn.Return<Effect.Effect<void>, never, Scope.Scope> {
+  const scope = yield* Effect.scope
+  let next: Deferred.Deferred<void> | undefined
+  let isRunning = false
+  const runAll = Effect.gen(function* () {
+    for (let run = next; run !== undefined; run = next) {
+      next = undefined
+      yield* Deferred.into(effect, run)
+    }
+    isRunning = false
   })
-}
+  return Effect.uninterruptibleMask((restore) => {
+    next ??= Deferred.makeUnsafe()
+    const completed = restore(Deferred.await(next))
+    if (isRunning) return completed
+    isRunning = true
+    return Effect.andThen(Effect.forkIn(runAll, scope, { startImmediately: true }), completed)
+  })
+})

@@ -1,24 +1,39 @@
 import { sharingRuns } from "@chronik-effect/server/registry/SharedRuns.ts"
 import { expect, it } from "@effect/vitest"
-import { Effect, Fiber } from "effect"
+import { Effect, Fiber, Option } from "effect"
+import { TestClock } from "effect/testing"
 import { until } from "../storage/SimulatedNode.ts"
 
-it.effect("callers share a run, but not one that started before them or was interrupted", () =>
+it.effect("callers share a run, but not one that started before them", () =>
   Effect.gen(function* () {
     const runs: Array<(result: Effect.Effect<void>) => void> = []
-    const shared = sharingRuns(Effect.callback((resume) => void runs.push(resume)))
-    const [first, second, ...rest] = yield* Effect.replicateEffect(
-      Effect.forkChild(shared, { startImmediately: true }),
-      5
-    )
+    const shared = yield* sharingRuns(Effect.callback((resume) => void runs.push(resume)))
+    const [first, ...rest] = yield* Effect.replicateEffect(Effect.forkChild(shared, { startImmediately: true }), 4)
     runs[0]!(Effect.void)
     yield* Fiber.join(first!)
     yield* until("the second run", () => runs.length === 2)
-    yield* Fiber.interrupt(second!)
-    yield* until("the third run", () => runs.length === 3)
     expect(rest.map((caller) => caller.pollUnsafe())).toEqual([undefined, undefined, undefined])
-    runs[2]!(Effect.void)
+    runs[1]!(Effect.void)
     yield* Fiber.joinAll(rest)
-    expect(runs).toHaveLength(3)
+    expect(runs).toHaveLength(2)
+    const later = yield* Effect.forkChild(shared, { startImmediately: true })
+    runs[2]!(Effect.void)
+    yield* Fiber.join(later)
+  })
+)
+
+it.effect("a steady stream of callers that time out during a stall does not keep later runs from completing", () =>
+  Effect.gen(function* () {
+    const durationsMs = [20_000]
+    const shared = yield* sharingRuns(Effect.suspend(() => Effect.sleep(durationsMs.pop() ?? 1_000)))
+    const callers = []
+    for (let ms = 0; ms < 40_000; ms += 200) {
+      callers.push(yield* Effect.forkChild(Effect.timeoutOption(shared, 5_000), { startImmediately: true }))
+      yield* TestClock.adjust(200)
+    }
+    yield* TestClock.adjust(5_000)
+    const served = (yield* Fiber.joinAll(callers)).map(Option.isSome)
+    expect(served[0]).toBe(false)
+    expect(served.slice(100)).not.toContain(false)
   })
 )
