@@ -121,8 +121,8 @@ export const callRegistry = async (
   const body = json === undefined ? null : JSON.stringify(json)
   const response = await fetch(`${url}${path}`, { method, headers: { "content-type": "application/json" }, body })
   const result = (await response.json()) as { readonly error_code?: number; readonly message?: string }
-  if (response.status >= 500) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
-  return { errorCode: result.error_code ?? ErrorCode.NONE, errorMessage: result.message ?? null }
+  const errorCode = response.status >= 500 ? ErrorCode.NOT_LEADER_OR_FOLLOWER : (result.error_code ?? ErrorCode.NONE)
+  return { errorCode, errorMessage: result.message ?? null }
 }
 
 export const registerSchema =
@@ -236,7 +236,8 @@ export const withRetries = (bug: Bug, nodes: SmallNodes, name: string): Promise<
   untilSuccess(async () => {
     if (nodes.running.length === 0) return NO_NODE
     const outcome = await bug(nodes, name)
-    if (RETRIED.has(outcome.errorCode)) throw new Error(`The request for ${name} failed with ${outcome.errorCode}.`)
+    if (RETRIED.has(outcome.errorCode))
+      throw new Error(`The request for ${name} failed with ${outcome.errorCode}. ${outcome.errorMessage ?? ""}`)
     return outcome
   }, 20)
 

@@ -15,6 +15,7 @@ import type { Observability } from "../observe/Observability.ts"
 import { watchHeap } from "./HeapWatch.ts"
 
 const LOG_INTERVAL_MS = 60_000
+const UNLIMITED = Number.MAX_SAFE_INTEGER
 
 export interface StoredStateShape {
   readonly account: MemoryAccount
@@ -26,7 +27,7 @@ export interface StoredStateShape {
   readonly fetchTargets: { readonly max: number; used: () => number }
 }
 
-export const makeStoredState = (options: AccountOptions & { readonly fetchTargets?: number }): StoredStateShape => {
+export const makeStoredState = (options: AccountOptions & { readonly fetchTargets: number }): StoredStateShape => {
   const account = new MemoryAccount(options)
   return {
     account,
@@ -36,14 +37,14 @@ export const makeStoredState = (options: AccountOptions & { readonly fetchTarget
         (ledger) => Effect.sync(() => account.close(ledger))
       ),
     loading: Semaphore.makeUnsafe(1),
-    fetchTargets: { max: options.fetchTargets ?? Number.MAX_SAFE_INTEGER, used: () => 0 }
+    fetchTargets: { max: options.fetchTargets, used: () => 0 }
   }
 }
 
 export class StoredState extends Context.Service<StoredState, StoredStateShape>()("chronik/StoredState") {
   /** For a part that a test starts without a node. */
   static readonly layerUnlimited: Layer.Layer<StoredState> = Layer.sync(StoredState, () =>
-    makeStoredState({ limitBytes: Number.MAX_SAFE_INTEGER, cacheBytes: Number.MAX_SAFE_INTEGER })
+    makeStoredState({ limitBytes: UNLIMITED, cacheBytes: UNLIMITED, fetchTargets: UNLIMITED })
   )
 }
 

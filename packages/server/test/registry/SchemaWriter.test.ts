@@ -397,7 +397,7 @@ it.effect("a group waits for a quorum, and may be stored after a defect in its a
 
 it.effect("a write that finds no room is not stored, and a deletion makes room", () =>
   Effect.gen(function* () {
-    const stored = makeStoredState({ limitBytes: 2_000 })
+    const stored = makeStoredState({ limitBytes: 2_000, fetchTargets: 0 })
     const { sendAll, reader } = yield* Effect.provideService(setUp, StoredState, stored)
     const full = { code: Code.NOT_PERMITTED, message: expect.stringContaining("no room for more schemas") }
     expect((yield* sendAll([register("a"), register("b"), register("a")])).responses).toMatchObject([
