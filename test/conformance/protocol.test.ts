@@ -91,6 +91,8 @@ const OWN_FIELDS = [
   "groups.topics.partitions.deleted",
   "omitsMetadata",
   "onlyDescribable",
+  "includeCoverage",
+  "coverage",
   "list",
   "listVisibility",
   "includeOtherLogins",

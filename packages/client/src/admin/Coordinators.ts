@@ -1,11 +1,13 @@
 /**
- * Finds out whether a list of groups or transactions is incomplete. Each broker lists only what it coordinates, so
- * nothing in the responses shows a coordinator partition that has no leader.
+ * Finds out whether a list of groups or transactions is incomplete. Each broker lists only what it coordinates, so a
+ * list lacks a coordinator partition that is moving, or has no leader.
  */
+import { type Coverage, judgeCoverage } from "@chronik-effect/core/coordinator/Coverage.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import * as Effect from "effect/Effect"
-import type { ClientError } from "../connection/ClientError.ts"
+import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 const TOPICS = { groups: "__consumer_offsets", transactions: "__transaction_state" } as const
@@ -24,6 +26,28 @@ const SENTENCES: Sentences<CoordinatorReason> = {
     `The list may lack ${listed}, because ${topic} has ${plural(partitions.length, "partition")} without a leader. ` +
     "Check the cluster's status."
 }
+
+type Parts = ReadonlyArray<{ readonly coverage: Coverage }>
+
+const verdictOn = (parts: Parts) => judgeCoverage(parts.map(({ coverage }) => coverage))
+
+/** The check for `KafkaClient.atEach`. The requests must set `includeCoverage`. */
+export const unlessMoved =
+  (listed: Listed) =>
+  (parts: Parts): ClientError | undefined =>
+    verdictOn(parts) === "moved"
+      ? brokerError(ErrorCode.NOT_COORDINATOR, `Listing ${listed}`, "the coordinators keep changing")
+      : undefined
+
+/** Returns an error if the nodes say that a coordinator partition has no leader. */
+export const missingLeader = (listed: Listed, parts: Parts): ClientError | undefined =>
+  verdictOn(parts) === "lacks-leader"
+    ? brokerError(
+        ErrorCode.COORDINATOR_NOT_AVAILABLE,
+        `Listing ${listed}`,
+        `a partition of ${TOPICS[listed]} has no leader`
+      )
+    : undefined
 
 type Findings = Effect.Effect<ReadonlyArray<Finding<CoordinatorReason>>, ClientError>
 

@@ -29,6 +29,7 @@ import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { unlessMoved } from "./Coordinators.ts"
 import { lookUpShareGroup } from "./ShareGroupAdmin.ts"
 
 export type GroupListing = ListGroupsResponse["groups"][number]
@@ -102,22 +103,33 @@ export const listReadableGroups = (client: KafkaClient, filter?: GroupFilter): E
 /** Like `listReadableGroups`, but lists the groups of each broker together. */
 export const listGroupsByCoordinator = (
   client: KafkaClient,
-  filter: GroupFilter = {}
+  filter?: GroupFilter
 ): Effect.Effect<GroupList, ClientError> =>
-  client
-    .atEach((connection) =>
-      Effect.flatMap(connection.request(ListGroupsApi, filter), (response) =>
-        response.errorCode === ErrorCode.NONE || response.errorCode === ErrorCode.KAFKA_STORAGE_ERROR
-          ? Effect.succeed(response)
-          : brokerError(response.errorCode, "Listing groups")
-      )
-    )
-    .pipe(
-      Effect.map((responses) => ({
-        groups: responses.flatMap(({ groups }) => groups),
-        isComplete: responses.every(({ errorCode }) => errorCode === ErrorCode.NONE)
-      }))
-    )
+  Effect.map(askCoordinators(client, filter, true), (parts) => ({
+    groups: parts.flatMap(({ groups }) => groups),
+    isComplete: parts.every(({ errorCode }) => errorCode === ErrorCode.NONE)
+  }))
+
+/** One broker's groups. */
+export interface CoordinatorGroups extends ListGroupsResponse {
+  readonly connection: Connection
+}
+
+/** Returns each broker's groups. Unless `allowsDamage`, it fails if a damaged partition hides some. */
+export const askCoordinators = (
+  client: KafkaClient,
+  filter: GroupFilter = {},
+  allowsDamage = false
+): Effect.Effect<ReadonlyArray<CoordinatorGroups>, ClientError> =>
+  client.atEach(
+    Effect.fnUntraced(function* (connection) {
+      const response = yield* connection.request(ListGroupsApi, { ...filter, includeCoverage: true })
+      const isDamaged = response.errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+      if (response.errorCode === ErrorCode.NONE || (isDamaged && allowsDamage)) return { ...response, connection }
+      return yield* brokerError(response.errorCode, "Listing groups", isDamaged ? GROUPS_MISSING : undefined)
+    }),
+    unlessMoved("groups")
+  )
 
 /** Describes a group. Fails with GROUP_ID_NOT_FOUND if it does not exist. */
 export const describeGroup = (client: KafkaClient, groupId: string): Effect.Effect<DescribedGroup, ClientError> =>

@@ -22,6 +22,7 @@ import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Effect } from "effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { unlessMoved } from "./Coordinators.ts"
 
 export type ListedTransaction = ListTransactionsResponse["transactionStates"][number]
 export type DescribedTransaction = DescribeTransactionsResponse["transactionStates"][number]
@@ -39,16 +40,19 @@ export const listTransactions = (
   producerIds: ReadonlyArray<number> = []
 ): Effect.Effect<ReadonlyArray<ListedTransaction>, ClientError> =>
   Effect.flatMap(
-    client.atEach((connection) =>
-      Effect.flatMap(
-        connection.request(ListTransactionsApi, { producerIdFilters: [...producerIds] }),
-        ({ errorCode, transactionStates }) =>
-          errorCode === ErrorCode.NONE
-            ? Effect.succeed(transactionStates)
-            : Effect.fail(brokerError(errorCode, "Listing transactions"))
-      )
+    client.atEach(
+      (connection) =>
+        Effect.filterOrFail(
+          connection.request(ListTransactionsApi, { producerIdFilters: [...producerIds], includeCoverage: true }),
+          ({ errorCode }) => errorCode === ErrorCode.NONE,
+          ({ errorCode }) => brokerError(errorCode, "Listing transactions")
+        ),
+      unlessMoved("transactions")
     ),
-    (parts) => inSlices(sorting(parts.flat(), (a, b) => (a.transactionalId < b.transactionalId ? -1 : 1)))
+    (parts) => {
+      const all = parts.flatMap(({ transactionStates }) => transactionStates)
+      return inSlices(sorting(all, (a, b) => (a.transactionalId < b.transactionalId ? -1 : 1)))
+    }
   )
 
 export const describeTransaction = (

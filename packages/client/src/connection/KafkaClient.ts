@@ -563,16 +563,18 @@ export class KafkaClient {
     )
   }
 
-  /** Runs a call at each broker of the cluster, sequentially. */
+  /** Runs a call at each broker of the cluster, sequentially. If `check` finds a retriable error, all are asked again. */
   atEach<A>(
-    call: (connection: Connection) => Effect.Effect<A, ClientError>
+    call: Call<A>,
+    check: (results: ReadonlyArray<A>) => ClientError | undefined = () => undefined
   ): Effect.Effect<ReadonlyArray<A>, ClientError> {
     return this.retry((tries) =>
       Effect.gen({ self: this }, function* () {
         yield* this.findBrokers(tries)
-        return yield* Effect.forEach([...this.brokers.values()], (broker) =>
+        const results = yield* Effect.forEach([...this.brokers.values()], (broker) =>
           Effect.flatMap(this.advertised(broker), call)
         )
+        return yield* check(results) ?? Effect.succeed(results)
       })
     )
   }

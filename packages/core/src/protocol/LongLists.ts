@@ -20,6 +20,7 @@ interface Layout {
   readonly list: PlanField
   readonly element: Codec<object>
   readonly elementBytesMin: number
+  readonly tags: Codec<object>
 }
 
 /** By API name and version. */
@@ -32,12 +33,19 @@ export const hasLongList = ({ name }: Pick<Api, "name">): boolean => layouts.has
 
 const makeLayout = (api: Api, version: number): Layout => {
   const plan = planOf(api.response, version)
-  const list = plan.fields.at(-1)!
+  const at = plan.fields.findLastIndex(({ present, tag }) => present && tag < 0)
+  const list = plan.fields[at]!
   const { type } = list
   assert(type.kind === "array" && type.element.kind === "struct", `${list.path} must be a list of structs`)
-  assert(list.present && !list.nullable && plan.tagged.length === 0, `${list.path} must end its response`)
-  const head = compiledCodec<object>({ ...plan, fields: plan.fields.slice(0, -1), flexible: false })
-  return { head, list, element: compiledCodec(type.element.struct), elementBytesMin: type.elementBytesMin }
+  const [before, after] = [plan.fields.slice(0, at), plan.fields.slice(at + 1)]
+  assert(!list.nullable && before.every(({ tag }) => tag < 0), `${list.path} must precede all tagged fields`)
+  return {
+    head: compiledCodec({ ...plan, fields: before, tagged: [], flexible: false }),
+    list,
+    element: compiledCodec(type.element.struct),
+    elementBytesMin: type.elementBytesMin,
+    tags: compiledCodec({ ...plan, fields: after })
+  }
 }
 
 const layoutOf = (api: Api, version: number): Layout => {
@@ -53,7 +61,7 @@ export function* encodingList(
   correlationId: number,
   value: object
 ): Work<Array<Uint8Array>> {
-  const { head, list, element } = layoutOf(api, version)
+  const { head, list, element, tags } = layoutOf(api, version)
   const items: ReadonlyArray<object> = Reflect.get(value, list.name) ?? []
   const writer = new Writer(1_024)
   writer.int32(0)
@@ -65,20 +73,19 @@ export function* encodingList(
     element.encode(writer, items[count]!)
     if (++count % ELEMENTS_PER_STEP === 0) yield
   }
-  if (list.compact) writer.unsignedVarint(0)
+  tags.encode(writer, value)
   writer.patchInt32(0, writer.length - LENGTH_BYTES)
   return writer.finish()
 }
 
 /** Like `decodeResponse`, for a frame that does not change between the steps. */
 export function* decodingList<Res>(api: Api<unknown, Res>, version: number, frame: Uint8Array): Work<Res> {
-  const { head, list, element, elementBytesMin } = layoutOf(api, version)
+  const { head, list, element, elementBytesMin, tags } = layoutOf(api, version)
   const reader = new Reader(frame, 0, frame.length)
   decodeResponseHeader(reader, api, version)
   const fields = head.decode(reader)
   const count = list.compact ? reader.compactArrayLength(elementBytesMin) : reader.arrayLength(elementBytesMin)
   const items: Array<object> = []
   while (items.length < count) if (items.push(element.decode(reader)) % ELEMENTS_PER_STEP === 0) yield
-  if (list.compact) reader.skipTags()
-  return { ...fields, [list.name]: items } as Res
+  return { ...fields, [list.name]: items, ...tags.decode(reader) } as Res
 }

@@ -15,7 +15,7 @@ it.each([
   const transactionStates = ids.map((transactionalId, producerId) => ({ transactionalId, producerId }))
   const responses: ReadonlyArray<readonly [Api, object]> = [
     [ListGroupsApi, { errorCode: 56, groups: ids.map((groupId) => ({ groupId, groupState: "Empty" })) }],
-    [ListTransactionsApi, { throttleTimeMs: 3, unknownStateFilters: ["x"], transactionStates }]
+    [ListTransactionsApi, { throttleTimeMs: 3, unknownStateFilters: ["x"], transactionStates, coverage: [1, 0, 2] }]
   ]
   for (const [api, value] of responses) {
     for (let version = 0; version <= api.maxVersion; version++) {

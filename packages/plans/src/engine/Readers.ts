@@ -1,8 +1,10 @@
 /** Finds the groups that read a topic, and the records that a deletion would take from them. */
 
+import { missingLeader } from "@chronik-effect/client/admin/Coordinators.ts"
 import {
+  askCoordinators,
   BY_NAME_MAX,
-  GROUPS_MISSING,
+  type CoordinatorGroups,
   type GroupListing,
   lookUpGroup,
   MANY_GROUPS_FROM,
@@ -10,13 +12,12 @@ import {
 } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { seesWhole } from "@chronik-effect/client/admin/Visibility.ts"
-import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
-import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { chunksOf } from "effect/Array"
 import * as Context from "effect/Context"
@@ -58,18 +59,14 @@ export const GroupsMax: Context.Reference<number> = Context.Reference("chronik/c
   defaultValue: () => Number.POSITIVE_INFINITY
 })
 
-/** Lists a broker's groups, in batches of those with members and of those without. */
-const batchesAt = Effect.fnUntraced(function* (connection: Connection, wants: (groupId: string) => boolean) {
-  const { errorCode, groups } = yield* connection.request(ListGroupsApi, { onlyDescribable: true })
-  const detail = errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? GROUPS_MISSING : undefined
-  if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Listing groups", detail)
-  return [
-    ...Map.groupBy(
-      groups.filter(({ groupId }) => wants(groupId)),
-      ({ groupState }) => groupState === "Empty"
+/** Splits each broker's groups into batches of those with members and of those without. */
+const batchesOf = (parts: ReadonlyArray<CoordinatorGroups>, wants: (groupId: string) => boolean) =>
+  parts.flatMap(({ connection, groups }) => {
+    const wanted = groups.filter(({ groupId }) => wants(groupId))
+    return [...Map.groupBy(wanted, ({ groupState }) => groupState === "Empty")].flatMap(([isEmpty, alike]) =>
+      chunksOf(alike, GROUPS_PER_REQUEST).map((batch) => ({ connection, isEmpty, batch }))
     )
-  ].flatMap(([isEmpty, alike]) => chunksOf(alike, GROUPS_PER_REQUEST).map((batch) => ({ connection, isEmpty, batch })))
-})
+  })
 
 /** Omits the groups that need a request of their own, which follows a new coordinator or reports the error. */
 const offsetsOfMany = Effect.fnUntraced(function* (
@@ -108,7 +105,7 @@ export const offsetReads = Effect.fnUntraced(function* (
   client: KafkaClient,
   groupIds: ReadonlySet<string>
 ): Effect.fn.Return<ReadonlyArray<Effect.Effect<Offsets, ClientError>>, ClientError> {
-  const batches = (yield* client.atEach((connection) => batchesAt(connection, (id) => groupIds.has(id)))).flat()
+  const batches = batchesOf(yield* askCoordinators(client, { onlyDescribable: true }), (id) => groupIds.has(id))
   const readEach = (ids: Iterable<string>, known?: ReadonlyMap<string, Offsets>) => {
     const read = (groupId: string): Effect.Effect<Offsets, ClientError> =>
       known?.has(groupId) ? Effect.succeed(known.get(groupId)!) : storedOffsets(client, { groupId, isShare: false })
@@ -121,7 +118,7 @@ export const offsetReads = Effect.fnUntraced(function* (
       (known) => readEach(idsOf(one), known)
     )
   )
-  // No broker lists a group while it moves.
+  // No broker lists a group whose coordinator is down.
   return [...reads, readEach(groupIds.difference(new Set(batches.flatMap(idsOf))))]
 })
 
@@ -143,10 +140,9 @@ function surveyOf(client: KafkaClient, wants: (topic: string) => boolean): Surve
   const run = Effect.gen(function* () {
     let left = yield* GroupsMax
     if (left === 0) return
-    const batches = (yield* client.atEach((connection) => batchesAt(connection, () => true)))
-      .flat()
-      .sort((a, b) => Number(a.isEmpty) - Number(b.isEmpty))
-    let failure: ClientError | undefined
+    const parts = yield* askCoordinators(client, { onlyDescribable: true })
+    const batches = batchesOf(parts, () => true).sort((a, b) => Number(a.isEmpty) - Number(b.isEmpty))
+    let failure = missingLeader("groups", parts)
     const note = (error: ClientError) =>
       Effect.sync(() => {
         if (error.code !== ErrorCode.GROUP_ID_NOT_FOUND) failure ??= error

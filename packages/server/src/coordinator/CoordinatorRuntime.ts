@@ -21,6 +21,7 @@
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
+import { type Coverage, Covered } from "@chronik-effect/core/coordinator/Coverage.ts"
 import type { Tenancy } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -51,6 +52,17 @@ interface HostedShard<Machine, Command, Record, Response> {
   readonly leaderEpoch: number
 }
 
+export interface Serving<Shard> {
+  readonly shards: ReadonlyArray<Shard>
+  readonly coverage: Coverage
+}
+
+export interface ListResult<Item> {
+  readonly errorCode: ErrorCode
+  readonly value?: ReadonlyArray<Item>
+  readonly coverage?: Coverage
+}
+
 export interface CoordinatorRuntime<Machine, Command, Record, Response> {
   /**
    * Returns NONE once the coordinator topic exists and is being served on this node. Creates the topic if necessary.
@@ -62,8 +74,8 @@ export interface CoordinatorRuntime<Machine, Command, Record, Response> {
   readonly shardAt: (partition: number) => CoordinatorShard<Machine, Command, Record, Response> | ErrorCode
   /** Returns the existing shards, in partition order. */
   readonly shards: () => ReadonlyArray<CoordinatorShard<Machine, Command, Record, Response>>
-  /** Like `shards`, for a request that reads them all. It fails if one of them may be stale, or would hold it. */
-  readonly servingShards: () => ReadonlyArray<CoordinatorShard<Machine, Command, Record, Response>> | ErrorCode
+  /** Like `shards`, for a request that reads them all. It fails if one of them is missing, may be stale, or would hold it. */
+  readonly servingShards: () => Serving<CoordinatorShard<Machine, Command, Record, Response>> | ErrorCode
   /** Returns the node that leads the key's partition, or -1 if there is no leader or the topic does not exist. */
   readonly leaderOf: (key: string) => number
 }
@@ -120,7 +132,7 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
     shardOf: (key) => hostedShards.shardOf(key),
     shardAt: (partition) => hostedShards.shardAt(partition),
     shards: () => hostedShards.shards(),
-    servingShards: () => (hostedShards.hasStuckShard ? ErrorCode.COORDINATOR_NOT_AVAILABLE : hostedShards.shards()),
+    servingShards: () => hostedShards.serving(),
     leaderOf: (key) => hostedShards.leaderOf(key)
   }
   return runtime
@@ -255,8 +267,21 @@ class HostedShards<Machine, Command, Record, Response> {
     }).length
   }
 
-  get hasStuckShard(): boolean {
-    return [...this.#shards.values()].some(({ partition }) => isStuck(partition))
+  serving(): Serving<CoordinatorShard<Machine, Command, Record, Response>> | ErrorCode {
+    if (this.#shards.values().some(({ partition }) => isStuck(partition))) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    const image = this.#image()
+    if (image === undefined) return { shards: [], coverage: [] }
+    const coverage = image.partitions.map(({ leader }) =>
+      leader === this.#nodeId ? Covered.HERE : leader < 0 ? Covered.NO_LEADER : Covered.ELSEWHERE
+    )
+    for (const [number, covered] of coverage.entries()) {
+      if (covered !== Covered.HERE || this.#shards.has(number)) continue
+      // A new leader has no shard until its epoch is committed. Only an empty log needs none.
+      const partition = this.#partitions.find(this.#topic, number)
+      if (partition === undefined || (isUsed(partition) && this.#shard(image, number) === undefined))
+        return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+    }
+    return { shards: this.shards(), coverage }
   }
 
   /** Starts the shards of all non-empty partitions, so that their sessions can time out and their groups are listed. */

@@ -66,7 +66,7 @@ import type { Observability } from "../observe/Observability.ts"
 import { makeSpans, type Spans } from "../observe/Spans.ts"
 import type { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorKind } from "./CoordinatorKind.ts"
-import { makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
+import { type ListResult, makeCoordinatorRuntime, type Serving } from "./CoordinatorRuntime.ts"
 import type { CoordinatorShard } from "./CoordinatorShard.ts"
 import { isEssential } from "./EssentialWrites.ts"
 import { groupEnvironment } from "./GroupEnvironment.ts"
@@ -124,7 +124,7 @@ export class GroupCoordinator extends Context.Service<
     readonly list: (
       states: ReadonlyArray<string>,
       types: ReadonlyArray<string>
-    ) => Effect.Effect<ReadResult<ReadonlyArray<GroupListing>>>
+    ) => Effect.Effect<ListResult<GroupListing>>
     readonly standing: (groupId: string) => Effect.Effect<ReadResult<GroupStanding | undefined>>
     /** Returns the clients that the group has recently refused to admit on this node. */
     readonly rejections: (groupId: string) => ReadonlyArray<Rejection>
@@ -338,11 +338,12 @@ const endTransaction = (
 }
 
 const listAll = Effect.fnUntraced(function* (
-  shards: ReadonlyArray<Shard> | ErrorCode,
+  serving: Serving<Shard> | ErrorCode,
   states: ReadonlyArray<string>,
   types: ReadonlyArray<string>
-) {
-  if (typeof shards === "number") return readError(shards)
+): Effect.fn.Return<ListResult<GroupListing>> {
+  if (typeof serving === "number") return { errorCode: serving }
+  const { shards, coverage } = serving
   const groups: Array<GroupListing> = []
   let errorCode: ErrorCode = ErrorCode.NONE
   for (const shard of shards) {
@@ -353,10 +354,10 @@ const listAll = Effect.fnUntraced(function* (
     }
     const listed = yield* shard.scan((machine) => listGroups(machine, states, types))
     // Fail the whole request, because a partial list would look as if groups had been deleted.
-    if (typeof listed === "number") return readError(listed)
+    if (typeof listed === "number") return { errorCode: listed }
     for (const group of listed) groups.push(group)
   }
-  return { errorCode, value: groups } as ReadResult<ReadonlyArray<GroupListing>>
+  return { errorCode, value: groups, coverage }
 })
 
 const visitStandings = Effect.fnUntraced(function* (shards: ReadonlyArray<Shard>, visit: VisitStandings) {

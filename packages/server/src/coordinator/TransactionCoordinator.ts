@@ -44,7 +44,7 @@ import { Dependency } from "../observe/Recorder.ts"
 import { type Holder, RequestStages } from "../observe/RequestStages.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorLog } from "./CoordinatorLog.ts"
-import { type CoordinatorRuntime, makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
+import { type CoordinatorRuntime, type ListResult, makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
 import { type CoordinatorLocation, locate, periodically } from "./GroupCoordinator.ts"
 import { type CommittingTransaction, MarkerHold } from "./MarkerHold.ts"
 import { ProducerIds } from "./ProducerIds.ts"
@@ -77,7 +77,7 @@ export class TransactionCoordinator extends Context.Service<
     ) => Effect.Effect<ReadResult<(topic: string, partition: number) => boolean>>
     /** Describes a transaction. NONE without a value means that the id does not exist. */
     readonly describe: (transactionalId: string) => Effect.Effect<ReadResult<TransactionDescription>>
-    readonly list: (filter: TransactionFilter) => Effect.Effect<ReadResult<ReadonlyArray<TransactionListing>>>
+    readonly list: (filter: TransactionFilter) => Effect.Effect<ListResult<TransactionListing>>
     /** Returns this node's shards, for work that concerns all transactional ids. */
     readonly shards: Runtime["shards"]
     readonly markerHold: MarkerHold
@@ -264,8 +264,9 @@ const make = Effect.gen(function* () {
 })
 
 const listAll = Effect.fnUntraced(function* (runtime: Runtime, filter: TransactionFilter, now: () => number) {
-  const shards = runtime.servingShards()
-  if (typeof shards === "number") return { errorCode: shards }
+  const serving = runtime.servingShards()
+  if (typeof serving === "number") return { errorCode: serving }
+  const { shards, coverage } = serving
   const all: Array<TransactionListing> = []
   for (const shard of shards) {
     const listed = yield* shard.scan((machine) => listTransactions(machine, filter, now()))
@@ -273,5 +274,5 @@ const listAll = Effect.fnUntraced(function* (runtime: Runtime, filter: Transacti
     if (typeof listed === "number") return { errorCode: listed }
     for (const one of listed) all.push(one)
   }
-  return { errorCode: ErrorCode.NONE, value: all }
+  return { errorCode: ErrorCode.NONE, value: all, coverage }
 })

@@ -79,3 +79,26 @@ it.effect("a new shard sees its predecessor's writes, even those committed later
     })
   )
 })
+
+it.effect("a new leader lists no groups until it can load them", () =>
+  Effect.gen(function* () {
+    const node = new MemoryNode()
+    node.createTopic("t", TOPIC_ID)
+    const topics = [{ name: "t", partitions: [{ partitionIndex: 0, committedOffset: 7 }] }]
+    yield* withGroups(node, (call) =>
+      Effect.andThen(call(10, 3, { key: "g", keyType: 0 }), call(8, 8, { groupId: "g", topics }))
+    )
+    const partitions = node.hosted.get(OFFSETS_TOPIC)!
+    for (const partition of partitions) partition.isEpochCommitted = false
+    yield* withGroups(node, (call) =>
+      Effect.gen(function* () {
+        expect(yield* call(16, 4, {})).toMatchObject({ errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS })
+        for (const partition of partitions) partition.isEpochCommitted = true
+        const listed = yield* Effect.repeat(Effect.andThen(turns(20), call(16, 4, {})), {
+          until: ({ errorCode }) => errorCode === ErrorCode.NONE
+        })
+        expect(listed).toMatchObject({ groups: [{ groupId: "g" }], coverage: [] })
+      })
+    )
+  })
+)

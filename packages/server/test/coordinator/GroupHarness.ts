@@ -49,7 +49,7 @@ export class MemoryPartition {
   readonly batches: Array<Uint8Array> = []
   closedWith: ErrorCode = ErrorCode.NONE
   readonly leads = true
-  readonly isEpochCommitted = true
+  isEpochCommitted = true
   readonly logStartOffset = 0
   logEndOffset = 0
   isIsolated = false

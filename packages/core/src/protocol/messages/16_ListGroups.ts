@@ -13,7 +13,9 @@ export const ListGroupsRequest = message(
     statesFilter: array("4+", "string"),
     typesFilter: array("5+", "string"),
     /** chronik-effect only: omits the groups that the client may not describe, even if it may describe the cluster. */
-    onlyDescribable: bool("3+", { tag: 30_000, ignorable: true })
+    onlyDescribable: bool("3+", { tag: 30_000, ignorable: true }),
+    /** chronik-effect only: asks for `coverage`. */
+    includeCoverage: bool("3+", { tag: 30_001, ignorable: true })
   }
 )
 export type ListGroupsRequest = TypeOf<typeof ListGroupsRequest>
@@ -29,7 +31,9 @@ export const ListGroupsResponse = message(
       protocolType: string("0+"),
       groupState: string("4+", { ignorable: true }),
       groupType: string("5+", { ignorable: true })
-    })
+    }),
+    /** chronik-effect only: which coordinator partitions the list covers (`coordinator/Coverage.ts`). */
+    coverage: array("3+", "int8", { tag: 30_001, ignorable: true })
   }
 )
 export type ListGroupsResponse = TypeOf<typeof ListGroupsResponse>

@@ -4,7 +4,7 @@
  * - v1: filter by minimum duration, or -1 for all (KIP-994). v2: filter by transactional id pattern (KIP-1152).
  */
 import { readingApi } from "../codec/Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListTransactionsRequest = message(
   "ListTransactionsRequest",
@@ -13,7 +13,9 @@ export const ListTransactionsRequest = message(
     stateFilters: array("0+", "string"),
     producerIdFilters: array("0+", "int64"),
     durationFilter: int64("1+", { default: -1 }),
-    transactionalIdPattern: string("2+", { nullable: true, default: null })
+    transactionalIdPattern: string("2+", { nullable: true, default: null }),
+    /** chronik-effect only: asks for `coverage`. */
+    includeCoverage: bool("0+", { tag: 30_001, ignorable: true })
   }
 )
 export type ListTransactionsRequest = TypeOf<typeof ListTransactionsRequest>
@@ -29,7 +31,9 @@ export const ListTransactionsResponse = message(
       transactionalId: string("0+"),
       producerId: int64("0+"),
       transactionState: string("0+")
-    })
+    }),
+    /** chronik-effect only: which coordinator partitions the list covers (`coordinator/Coverage.ts`). */
+    coverage: array("0+", "int8", { tag: 30_001, ignorable: true })
   }
 )
 export type ListTransactionsResponse = TypeOf<typeof ListTransactionsResponse>

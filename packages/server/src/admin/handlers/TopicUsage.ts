@@ -4,6 +4,7 @@
  */
 
 import { describeLogDir } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { unlessMoved } from "@chronik-effect/client/admin/Coordinators.ts"
 import { assignmentOf, type GroupListing } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { readTopicLogs } from "@chronik-effect/client/admin/LogSpans.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -139,7 +140,7 @@ export const consumersOf = (
   client
     .atEach(
       Effect.fnUntraced(function* (connection) {
-        const { errorCode, groups } = yield* connection.request(ListGroupsApi, {})
+        const { errorCode, groups, coverage } = yield* connection.request(ListGroupsApi, { includeCoverage: true })
         if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Listing groups")
         const found = new Set<string>()
         const visible = yield* inSlices(filtering(groups, ({ groupId }) => mayDescribe(groupId)))
@@ -154,7 +155,8 @@ export const consumersOf = (
           for (const groupId of yield* committedIn(connection, batch, topic)) found.add(groupId)
           for (const groupId of yield* assignedIn(connection, batch, topic)) found.add(groupId)
         }
-        return yield* inSlices(filtering(groups, ({ groupId }) => found.has(groupId)))
-      })
+        return { coverage, groups: yield* inSlices(filtering(groups, ({ groupId }) => found.has(groupId))) }
+      }),
+      unlessMoved("groups")
     )
-    .pipe(Effect.map((parts) => parts.reduce((all, part) => all.concat(part), [])))
+    .pipe(Effect.map((parts) => parts.reduce((all: ReadonlyArray<GroupListing>, { groups }) => all.concat(groups), [])))

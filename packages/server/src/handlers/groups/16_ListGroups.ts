@@ -21,11 +21,12 @@ export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
   const handler: Handler<ListGroupsRequest, ListGroupsResponse> = {
     api: ListGroupsApi,
-    handle: ({ statesFilter, typesFilter }) =>
-      Effect.map(groups.list(statesFilter, typesFilter), ({ errorCode, value }) => ({
+    handle: ({ statesFilter, typesFilter, includeCoverage }) =>
+      Effect.map(groups.list(statesFilter, typesFilter), ({ errorCode, value = [], coverage = [] }) => ({
         throttleTimeMs: 0,
         errorCode,
-        groups: value ?? []
+        groups: value,
+        coverage: includeCoverage ? coverage : []
       }))
   }
   return handler

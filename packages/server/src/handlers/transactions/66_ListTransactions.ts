@@ -25,12 +25,16 @@ export const make = Effect.gen(function* () {
 
   const handler: Handler<ListTransactionsRequest, ListTransactionsResponse> = {
     api: ListTransactionsApi,
-    handle: ({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }) =>
+    handle: ({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern, includeCoverage }) =>
       Effect.gen(function* () {
         if (transactionalIdPattern) yield* expressions.load
         const pattern = transactionalIdPattern ? expressions.compile(transactionalIdPattern) : EVERYTHING
         if ("reason" in pattern) return listed(ErrorCode.INVALID_REGULAR_EXPRESSION)
-        const { errorCode, value = [] } = yield* coordinator.list({
+        const {
+          errorCode,
+          value = [],
+          coverage = []
+        } = yield* coordinator.list({
           states: stateFilters,
           producerIds: producerIdFilters,
           longerThanMs: durationFilter,
@@ -39,7 +43,8 @@ export const make = Effect.gen(function* () {
         return {
           ...listed(errorCode),
           unknownStateFilters: [...unknownStates(stateFilters)],
-          transactionStates: value
+          transactionStates: value,
+          coverage: includeCoverage ? coverage : []
         }
       })
   }
@@ -50,5 +55,6 @@ const listed = (errorCode: ErrorCode): ListTransactionsResponse => ({
   throttleTimeMs: 0,
   errorCode,
   unknownStateFilters: [],
-  transactionStates: []
+  transactionStates: [],
+  coverage: []
 })

@@ -1,6 +1,7 @@
 /** Lists a cluster's groups with their offsets, and checks that the source's list is complete. */
 
 import {
+  askCoordinators,
   type CommittedOffset,
   type GroupListing,
   groupOffsetsAt,
@@ -49,6 +50,11 @@ const listIfOffered = (connection: Connection): Effect.Effect<ReadonlyArray<List
 /** The list is empty if the broker lacks the API. `listCompletely` reports that. */
 export const listAt = (connection: Connection): Effect.Effect<ReadonlyArray<ListedGroup>, ClientError> =>
   Effect.map(listIfOffered(connection), (groups) => groups ?? [])
+
+export const listAtTarget = (target: KafkaClient): Effect.Effect<ReadonlyArray<ListedGroup>, ClientError> =>
+  Effect.map(askCoordinators(target), (parts) =>
+    parts.flatMap(({ connection, groups }) => groups.map((group) => ({ ...group, connection })))
+  )
 
 /** Saves the request for the coordinator, unless the group has moved. */
 export const atGroup = <A>(

@@ -16,7 +16,7 @@ import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
 import type { MirrorReason } from "../state/MirrorReason.ts"
-import { atGroup, type Group, isShare, listAt, PIPELINED, withOffsets } from "./GroupList.ts"
+import { atGroup, type Group, isShare, listAtTarget, PIPELINED, withOffsets } from "./GroupList.ts"
 
 export type CopiedEnd = (topic: string, partition: number) => number | undefined
 
@@ -168,9 +168,9 @@ export const copyOffsets = Effect.fnUntraced(function* (
 ): Effect.fn.Return<{ changed: ReadonlyArray<string>; problems: ReadonlyArray<MirrorReason> }, ClientError> {
   const { source, target, state, wantsGroup } = round.mirror
   const ids = new Set(listed.map(({ groupId }) => groupId))
-  const local = (yield* target.atEach(listAt))
-    .flat()
-    .filter((one) => wantsGroup(one.groupId) && (!isShare(one) || ids.has(one.groupId)))
+  const local = (yield* listAtTarget(target)).filter(
+    (one) => wantsGroup(one.groupId) && (!isShare(one) || ids.has(one.groupId))
+  )
   const groups = new Map((yield* withOffsets(target, local)).map((group) => [group.groupId, group]))
   yield* state.refresh
   // Only its coordinator can confirm that a group is deleted.

@@ -23,7 +23,7 @@ import * as Schema from "effect/Schema"
 import { coversAny } from "../../import/Coverage.ts"
 import { deniesWrites, fenceGrants } from "../fence/Fence.ts"
 import { fatesOf, isForTopics } from "../fence/Revocations.ts"
-import { listAt, withOffsets } from "../groups/GroupList.ts"
+import { listAtTarget, withOffsets } from "../groups/GroupList.ts"
 import { belongsToCluster } from "../source/SystemTopics.ts"
 import { changeEntries, type Entry, isCopy, naming, type Review, readEntries, reviewing } from "../state/Entries.ts"
 import type { Follower, Mirror, Topics } from "../state/Mirror.ts"
@@ -152,7 +152,7 @@ const revocations = Effect.fnUntraced(function* (
   names: Record<"mirrored" | "moved" | "present", ReadonlyArray<string>>
 ): Effect.fn.Return<Record<"removed" | "kept" | "narrowed" | "remainders" | "tooWide", Acls>, ClientError> {
   const needsGroups = names.moved.length > 0 && gone.some(({ resourceType }) => resourceType === ResourceType.GROUP)
-  const listed = needsGroups ? yield* withOffsets(client, (yield* client.atEach(listAt)).flat()) : []
+  const listed = needsGroups ? yield* withOffsets(client, yield* listAtTarget(client)) : []
   const mirrored = new Set(names.mirrored)
   const groups = listed.map(({ groupId, offsets }) => ({
     groupId,
