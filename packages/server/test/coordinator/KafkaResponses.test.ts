@@ -27,6 +27,8 @@ const conversation = (call: Call, lines: Array<string>) =>
           .replace(/c-[0-9a-f-]{36}/g, "c-ID")
           .replace(/i1-[0-9a-f-]{36}/g, "i1-ID")
           .replace(/"throttleTimeMs":0,?/g, "")
+          // An empty private field is not on the wire.
+          .replace(',"coverage":[]', "")
       )
     yield* call(10, 4, { keyType: 0, coordinatorKeys: ["d"] })
     show("describe none v5", yield* call(15, 5, { groups: ["none"], includeAuthorizedOperations: true }))
