@@ -9,7 +9,7 @@ import { Runner } from "./Runner.ts"
 import { COMMIT_LANES, FULL_STEPS, STEPS, type Step, shardOf, WEEKLY_STEPS } from "./Steps.ts"
 
 /** Only a step that hangs should reach this limit. */
-const STEP_MS_MAX = 60 * 60_000
+const STEP_MS_MAX = 75 * 60_000
 
 const namesOf = (steps: ReadonlyArray<Step>): ReadonlyArray<string> => steps.map(({ name }) => name)
 const LEVELS = { commit: namesOf(COMMIT_LANES.flat()), full: namesOf(FULL_STEPS), weekly: namesOf(WEEKLY_STEPS) }

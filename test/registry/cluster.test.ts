@@ -53,10 +53,17 @@ it("withdraws a forwarded write from the writer if its permission is revoked", a
     held.resolve()
     return Effect.sync(withdrawn.resolve)
   })
-  const reached = vi.spyOn(SchemaLog.prototype, "reached").mockReturnValueOnce(hold)
+  // The node that gets the request first reads its own log.
+  let reader: SchemaLog | undefined
+  const real = SchemaLog.prototype.reached
+  const reached = vi.spyOn(SchemaLog.prototype, "reached").mockImplementation(function (this: SchemaLog, offset) {
+    reader ??= this
+    return this === reader ? real.call(this, offset) : hold
+  })
   onTestFinished(() => reached.mockRestore())
   const response = at(next(writer)).send("DELETE /subjects/revoked")
   await held.promise
+  reached.mockRestore()
   const acl = {
     principal: "User:*",
     resourceType: "topic",

@@ -37,3 +37,21 @@ it.effect("a steady stream of callers that time out during a stall does not keep
     expect(served.slice(100)).not.toContain(false)
   })
 )
+
+it.effect("a run ends with its last caller, and serves no later one", () =>
+  Effect.gen(function* () {
+    const runs: Array<(result: Effect.Effect<void>) => void> = []
+    const shared = yield* sharingRuns(Effect.callback((resume) => void runs.push(resume)))
+    const call = Effect.forkChild(shared, { startImmediately: true })
+    const first = yield* call
+    yield* Fiber.interrupt(yield* call)
+    const [second, third] = [yield* call, yield* call]
+    yield* Fiber.interrupt(first)
+    yield* until("the second run", () => runs.length === 2)
+    yield* Fiber.interrupt(second)
+    expect(third.pollUnsafe()).toBeUndefined()
+    runs[1]!(Effect.void)
+    yield* Fiber.join(third)
+    expect(runs).toHaveLength(2)
+  })
+)
