@@ -134,8 +134,7 @@ describe.each([1, 3] as const)("on %d small nodes", { timeout: TIMEOUT_MS }, (co
   it("all kinds fill one account together", async () => {
     await using nodes = await start(count)
     const rows = Object.keys(KINDS).map((kind) => ROWS.find((row) => row.kind === kind)!)
-    // Side by side, the kinds would have hundreds of senders, whose timeouts depend on the speed of the host.
-    for (const { label, bug, sample } of rows) await repeat(nodes, label, bug, { end: Math.min(sample, 300) })
+    await Promise.all(rows.map(({ label, bug, sample }) => repeat(nodes, label, bug, { end: Math.min(sample, 300) })))
     const groups = ROWS.find(({ label }) => label === "metadata")!
     await fill(nodes, groups)
     await Promise.all(rows.map((row) => fill(nodes, row)))

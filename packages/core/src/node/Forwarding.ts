@@ -6,6 +6,8 @@
  * before responding, is therefore applied once and always returns the same result. The caller gets the result only once
  * this node's image includes the write, which gives read-your-writes consistency.
  *
+ * The leader ignores a copy of a write that it is still committing. A slow leader would otherwise multiply its own load.
+ *
  * A command that has timed out may still be applied. This module does not track the leader or interpret commands.
  */
 import type { Command } from "../metadata/Command.ts"
@@ -70,6 +72,8 @@ export class Forwarding<Trace = never> {
   readonly #ports: ForwardingPorts<Trace>
   readonly #options: ForwardingOptions
   readonly #writes = new Map<number, Write<Trace>>()
+  /** The forwarded writes whose outcome `writeHere` has not reported yet. */
+  readonly #committing = new Set<string>()
   #next: number
 
   constructor(host: ForwardingHost<Trace>, options: ForwardingOptions, ports: ForwardingPorts<Trace>) {
@@ -135,8 +139,15 @@ export class Forwarding<Trace = never> {
       this.#host.send(from, { _tag: "ForwardAnswer", id, errorCode, result, endOffset })
     }
     const command = decidedAt === undefined ? message.command : { ...message.command, decidedAt }
-    if (this.#ports.leads()) this.#ports.writeHere(command, respond, trace, from)
-    else respond(ErrorCode.NOT_CONTROLLER, null, -1)
+    if (!this.#ports.leads()) return respond(ErrorCode.NOT_CONTROLLER, null, -1)
+    const key = `${from} ${id} ${command.commandId}`
+    if (this.#committing.has(key)) return
+    this.#committing.add(key)
+    const ended: WriteCallback = (...outcome) => {
+      this.#committing.delete(key)
+      respond(...outcome)
+    }
+    this.#ports.writeHere(command, ended, trace, from)
   }
 
   /** Completes the applied writes that have a `decidedAt`. The leader responds to such a write only if it fails. */
