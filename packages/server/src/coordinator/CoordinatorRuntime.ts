@@ -278,7 +278,7 @@ class HostedShards<Machine, Command, Record, Response> {
       if (covered !== Covered.HERE || this.#shards.has(number)) continue
       // A new leader has no shard until its epoch is committed. Only an empty log needs none.
       const partition = this.#partitions.find(this.#topic, number)
-      if (partition === undefined || (isUsed(partition) && this.#shard(image, number) === undefined))
+      if (partition === undefined || (isUsed(partition) && typeof this.shardAt(number) === "number"))
         return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     }
     return { shards: this.shards(), coverage }

@@ -93,7 +93,15 @@ it.effect("a new leader lists no groups until it can load them", () =>
     yield* withGroups(node, (call) =>
       Effect.gen(function* () {
         expect(yield* call(16, 4, {})).toMatchObject({ errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS })
-        for (const partition of partitions) partition.isEpochCommitted = true
+        for (const partition of partitions) {
+          partition.isEpochCommitted = true
+          partition.needsQuorum(true)
+          if (partition.logEndOffset > 0) partition.logEndOffset++
+        }
+        // A shard that loaded now would miss the uncommitted write.
+        yield* call(16, 4, {})
+        expect(yield* shards).toEqual([])
+        for (const partition of partitions) partition.needsQuorum(false)
         const listed = yield* Effect.repeat(Effect.andThen(turns(20), call(16, 4, {})), {
           until: ({ errorCode }) => errorCode === ErrorCode.NONE
         })
