@@ -24,7 +24,14 @@ const HEADER_FIELDS = ["key", "keyBase64", "value", "valueBase64"]
 const DECODED_FIELDS = ["keySchemaId", "keyMessage", "keyJson", "valueSchemaId", "valueMessage", "valueJson"]
 const FIELDS = [...HEADER_FIELDS, ...DECODED_FIELDS, "headers", "partition", "timestamp", "offset", "topic"]
 
+/** The fields of each part. Building these names for each line would cost more than parsing it. */
+const NAMES = {
+  key: { base64: "keyBase64", json: "keyJson", message: "keyMessage", flag: "--key-schema" },
+  value: { base64: "valueBase64", json: "valueJson", message: "valueMessage", flag: "--schema" }
+} as const
+
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
+const withoutMark = new TextDecoder("utf-8", { fatal: true })
 
 const field = (name: string, bytes: Uint8Array | null): Record<string, string | null> => {
   if (bytes === null) return { [name]: null }
@@ -85,7 +92,7 @@ export function recordOfJson(
   let text: string
   let parsed: unknown
   try {
-    text = new TextDecoder("utf-8", { fatal: true }).decode(line)
+    text = withoutMark.decode(line)
     parsed = JSON.parse(text)
   } catch (error) {
     throw invalid(error instanceof Error ? endSentence(error.message, "") : String(error))
@@ -95,9 +102,10 @@ export function recordOfJson(
   const members = JSON.stringify(parsed) === text ? undefined : uniqueMembers(text, invalid)
   const sourceOf = (name: string) => members?.get(name) ?? JSON.stringify(fields[name])
   const bytes = (name: RecordPart) => {
-    if (encoded.includes(name) && `${name}Json` in fields) return Buffer.from(sourceOf(`${name}Json`))
-    if (`${name}Json` in fields && !(name in fields || `${name}Base64` in fields)) {
-      throw invalid(`"${name}Json" without "${name}" needs ${name === "key" ? "--key-schema" : "--schema"}`)
+    const { base64, json, flag } = NAMES[name]
+    if (json in fields) {
+      if (encoded.includes(name)) return Buffer.from(sourceOf(json))
+      if (!(name in fields || base64 in fields)) throw invalid(`"${json}" without "${name}" needs ${flag}`)
     }
     return bytesOf(fields, name, invalid, () => sourceOf(name))
   }
@@ -119,12 +127,14 @@ export function recordOfJson(
 }
 
 function originalsOf(fields: Fields, invalid: Invalid): Pick<CopiedRecord, "originals"> {
-  const entries = ["key", "value"].flatMap((part) => {
-    const message = fields[`${part}Message`] ?? null
-    if (message !== null && typeof message !== "string") throw invalid(`"${part}Message" must be a string`)
-    return message !== null || `${part}Json` in fields ? [[part, message] as const] : []
-  })
-  return entries.length === 0 ? {} : { originals: Object.fromEntries(entries) }
+  let originals: CopiedRecord["originals"]
+  for (const part of ["key", "value"] as const) {
+    const names = NAMES[part]
+    const message = fields[names.message] ?? null
+    if (message !== null && typeof message !== "string") throw invalid(`"${names.message}" must be a string`)
+    if (message !== null || names.json in fields) originals = { ...originals, [part]: message }
+  }
+  return originals === undefined ? {} : { originals }
 }
 
 function fieldsOf(value: unknown, names: ReadonlyArray<string>, what: string, invalid: Invalid): Fields {
@@ -136,7 +146,7 @@ function fieldsOf(value: unknown, names: ReadonlyArray<string>, what: string, in
 
 /** Returns the bytes of the key or value. If the field is not a string, `source` returns the text to store. */
 function bytesOf(fields: Fields, name: "key" | "value", invalid: Invalid, source: () => string): Uint8Array | null {
-  const base64 = fields[`${name}Base64`] ?? null
+  const base64 = fields[NAMES[name].base64] ?? null
   if (base64 !== null) {
     const bytes = typeof base64 === "string" ? decodeBase64(base64) : undefined
     if (bytes === undefined) throw invalid(`"${name}Base64" is not valid base64`)
@@ -155,19 +165,21 @@ function bytesOf(fields: Fields, name: "key" | "value", invalid: Invalid, source
 function headersOf(headers: unknown, source: string | undefined, invalid: Invalid): ReadonlyArray<RecordHeader> {
   if (headers === undefined) return []
   if (typeof headers !== "object" || headers === null) throw invalid('"headers" must be an object or a list')
-  const entries = (): ReadonlyArray<readonly [string, unknown]> =>
-    source === undefined ? Object.entries(headers) : membersOf(source).map(([key, json]) => [key, JSON.parse(json)])
-  const list: ReadonlyArray<unknown> = Array.isArray(headers)
-    ? headers
-    : entries().flatMap(([key, values]) => [values].flat().map((value) => ({ key, value })))
   const notText = (): never => {
     throw invalid("the name and the value of a header must be strings")
   }
-  return list.map((header) => {
-    const fields = fieldsOf(header, HEADER_FIELDS, "a header", invalid)
+  const headerOf = (fields: Fields): RecordHeader => {
     const keyBytes = bytesOf(fields, "key", invalid, notText) ?? notText()
-    return { key: Buffer.from(keyBytes).toString(), keyBytes, value: bytesOf(fields, "value", invalid, notText) }
-  })
+    const key = fields.keyBase64 === undefined ? (fields.key as string) : Buffer.from(keyBytes).toString()
+    return { key, keyBytes, value: bytesOf(fields, "value", invalid, notText) }
+  }
+  if (Array.isArray(headers)) return headers.map((one) => headerOf(fieldsOf(one, HEADER_FIELDS, "a header", invalid)))
+  const entries: ReadonlyArray<readonly [string, unknown]> =
+    source === undefined ? Object.entries(headers) : membersOf(source).map(([key, json]) => [key, JSON.parse(json)])
+  const list: Array<RecordHeader> = []
+  for (const [key, values] of entries)
+    for (const value of Array.isArray(values) ? values : [values]) list.push(headerOf({ key, value }))
+  return list
 }
 
 /** A string, a punctuation mark, or a number or literal. */

@@ -16,6 +16,7 @@ import { collisionsAmong } from "@chronik-effect/core/metadata/NameCollisions.ts
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import type { Prepared } from "@chronik-effect/plans/engine/Engine.ts"
+import { withOneSurvey } from "@chronik-effect/plans/engine/Readers.ts"
 import { alterConfigs } from "@chronik-effect/plans/kinds/ConfigKind.ts"
 import {
   type Created,
@@ -235,12 +236,14 @@ async function changeTopics(
 ): Promise<number> {
   const program = Effect.fnUntraced(function* (client: KafkaClient) {
     const changes = new Map<string, TopicChange>()
-    const planning = yield* Effect.forEach(new Set(parsed.arguments), (name) =>
+    const names = new Set(parsed.arguments)
+    const planAll = Effect.forEach(names, (name) =>
       planFor(client, name).pipe(
         Effect.map((change) => changes.set(name, change)),
         Effect.catch((error) => explainUnknownTopic(client, [name], error))
       )
-    ).pipe(Effect.exit)
+    )
+    const planning = yield* Effect.exit(names.size > 1 ? withOneSurvey(client, planAll) : planAll)
     const plans = [...changes.values()].flatMap(({ parts }) => parts.map(({ plan }) => plan))
     const step = plans.length === 0 ? "perform" : yield* confirm(parsed, plans)
     if (step === undefined) return yield* planning

@@ -94,12 +94,17 @@ export const replyWithFault = (failure: Fault): HttpServerResponse.HttpServerRes
   return status === 401 ? HttpServerResponse.setHeader(response, "www-authenticate", "Bearer") : response
 }
 
-/** An NDJSON response. It begins with an empty write, because Node sends the headers only with the first write. */
+const NDJSON = "application/x-ndjson; charset=utf-8"
+
+export const wholeLines = (text: string): HttpServerResponse.HttpServerResponse =>
+  HttpServerResponse.text(text, { headers: HEADERS, contentType: NDJSON })
+
+/** A streamed NDJSON response. It begins with an empty write, because Node sends the headers only with the first write. */
 export const lines = (text: Stream.Stream<string | Uint8Array>): HttpServerResponse.HttpServerResponse =>
   HttpServerResponse.stream(
     Stream.map(Stream.prepend(text, [""]), (part) => (typeof part === "string" ? encoder.encode(part) : part)),
     // Without this header, nginx holds back the lines until its buffer is full.
-    { headers: { ...HEADERS, "x-accel-buffering": "no" }, contentType: "application/x-ndjson; charset=utf-8" }
+    { headers: { ...HEADERS, "x-accel-buffering": "no" }, contentType: NDJSON }
   )
 
 const encoder = new TextEncoder()

@@ -1,17 +1,19 @@
 /**
  * `POST /rpc`: serves `effect/rpc` messages as NDJSON in both directions, as Effect's RPC HTTP client expects.
  */
-import { Effect, Queue, Schema, type Scope, Stream } from "effect"
+import { Deferred, Effect, Exit, Option, Queue, Schema, type Scope, Stream } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
 import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type RpcMessage, RpcSchema, RpcSerialization } from "effect/rpc"
 import type { RequestsInProgress } from "../../io/http/HttpServer.ts"
 import type { AdminCalls, Caller, CallGroup } from "../calls/AdminCalls.ts"
-import { bodyOf, type Fault, fault, jsonOf, lines, wrongMethod } from "../calls/Responses.ts"
+import { bodyOf, type Fault, fault, json, jsonOf, lines, wholeLines, wrongMethod } from "../calls/Responses.ts"
 import { OVERLOADED, type RequestPlaces, USER_OVERLOADED } from "./RequestPlaces.ts"
 
 /** A blank line is sent at this interval, because `fetch` and proxies close a response that stays silent. */
 const KEEP_ALIVE_MS = 15_000
+/** A single call that ends within this time gets one complete body, so a client that stops reading keeps its connection. */
+const WHOLE_BODY_MS = 250
 /** The calls of one request that start at once, not counting streams. Each result is in memory until it is read. */
 const CALLS_AT_ONCE = 4
 
@@ -33,6 +35,8 @@ export const callOverRpc = Effect.fnUntraced(function* (
   }
   const requests = messages.filter((message) => message._tag === "Request")
   const streams = requests.filter(isStream)
+  if (messages.length === 1 && streams.length === 0)
+    return yield* callOnce(yield* groupOf(messages[0]!).calls, messages)
   const rejected = streams.slice(1 + (yield* places.take(streams.length - 1, user)))
   const queued = requests.filter((call) => !isStream(call)).slice(CALLS_AT_ONCE)
   const notNow = new Set<RpcMessage.FromClientEncoded>([...rejected, ...queued])
@@ -54,8 +58,31 @@ export const callOverRpc = Effect.fnUntraced(function* (
     }),
     (message) => parser.encode(message) ?? ""
   )
+  return withKeepAlives(responses)
+})
+
+function withKeepAlives(responses: Stream.Stream<string | Uint8Array>): HttpServerResponse {
   const keepAlives = Stream.fromEffectRepeat(Effect.as(Effect.sleep(KEEP_ALIVE_MS), "\n"))
   return lines(Stream.merge(responses, keepAlives, { haltStrategy: "left" }))
+}
+
+const callOnce = Effect.fnUntraced(function* (
+  calls: AdminCalls,
+  messages: ReadonlyArray<RpcMessage.FromClientEncoded>
+) {
+  const responses: Array<RpcMessage.FromServerEncoded> = []
+  const ended = Deferred.makeUnsafe<void>()
+  const caller: Caller = {
+    respond: (message) => Effect.sync(() => void responses.push(message)),
+    done: () => Deferred.doneUnsafe(ended, Exit.void)
+  }
+  yield* Effect.acquireRelease(
+    Effect.sync(() => calls.submit(caller, messages)),
+    ({ disconnect }) => Effect.sync(disconnect)
+  )
+  const body = Effect.map(Deferred.await(ended), () => responses.splice(0).map(json).join(""))
+  const early = yield* Effect.timeoutOption(Deferred.await(ended), WHOLE_BODY_MS)
+  return Option.isSome(early) ? wholeLines(yield* body) : withKeepAlives(Stream.fromEffect(body))
 })
 
 const overloaded = ({ id }: RpcMessage.RequestEncoded, user: string | undefined): RpcMessage.FromServerEncoded => {
