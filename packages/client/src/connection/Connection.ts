@@ -138,6 +138,8 @@ export class Connection {
   recentBytes = 0
   /** When the last bytes arrived. */
   heardMs = 0
+  /** A broker does not read from a throttled connection, so a fetch before this time could time out. */
+  throttledUntilMs: number = Number.NEGATIVE_INFINITY
   /** Set if the SASL session expires. */
   reauthentication: Reauthentication | undefined
   private readonly timeoutMs: number

@@ -70,6 +70,9 @@ export function classify(range: Range, fetched: Fetched, options: BatchOptions):
   }
 }
 
+export const hasMoved = (read: RangeRead | ClientError): boolean =>
+  "state" in read && (read.state === "advanced" || read.state === "deleted")
+
 /** Explains an offset that is out of range. Returns undefined if the log was truncated below it. */
 export const deletedUpTo = ({ from }: Range, start: number): RangeRead | undefined =>
   start > from

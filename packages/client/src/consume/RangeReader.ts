@@ -7,23 +7,25 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { askingFirst } from "../admin/AskingFirst.ts"
-import { offsetOn, START } from "../admin/LogOffsets.ts"
+import { offsetsOn, START } from "../admin/LogOffsets.ts"
 import { topicConfigs } from "../admin/TopicAdmin.ts"
 import { brokerError, ClientError, clientError, notRetriable } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { type Fetched, fetchMany, noRecordsError } from "./Fetch.ts"
+import { TIMEOUTS } from "./Lane.ts"
 import {
   type BatchOptions,
   classify,
   deletedUpTo,
   explainsGap,
+  hasMoved,
   type Range,
   type RangeRead,
   resemblesGap
 } from "./RangeRead.ts"
 
-export type { Range }
+export { hasMoved, type Range }
 
 export interface Read extends RangeRead {
   readonly connection: Connection
@@ -38,69 +40,77 @@ export interface ReadOptions extends BatchOptions {
   readonly onThrottle?: ((throttleMs: number) => void) | undefined
   /** Whether `readNext` passes over offsets that compaction has left without a batch at the end of a log. */
   readonly skipsGap?: boolean | undefined
+  /** Whether to copy records that would keep a much larger response in memory. */
+  readonly copies?: boolean
   readonly fetch?: typeof fetchMany
 }
 
 const RESPONSE_BYTES_MAX = 16 * 1024 * 1024
-const GAP_RESPONSES = 3
-/** A quota may withhold records for this many of the client's timeouts. */
-const THROTTLED_TIMEOUTS = 10
+export const GAP_RESPONSES = 3
 const THROTTLE_MS_MAX = 300_000
 const ERROR_PAUSE_MS = 50
 
 const nowMs: Effect.Effect<number> = Effect.map(Clock.Clock, (clock) => Number(clock.monotonicTimeNanosUnsafe()) / 1e6)
 
-/** A broker does not read from a throttled connection, so an earlier request could time out. */
-const throttledUntilMs = new WeakMap<Connection, number>()
-
 /** Returns whether it had to wait. */
 const awaitQuota = Effect.fnUntraced(function* (connection: Connection): Effect.fn.Return<boolean> {
-  const pauseMs = (throttledUntilMs.get(connection) ?? Number.NEGATIVE_INFINITY) - (yield* nowMs)
+  const pauseMs = connection.throttledUntilMs - (yield* nowMs)
   if (pauseMs > 0) yield* Effect.sleep(Math.ceil(pauseMs))
   return pauseMs > 0
 })
 
-const readOf = Effect.fnUntraced(function* (
+/** Finds out, with one request, why offsets are out of range. */
+const explained = Effect.fnUntraced(function* (
   connection: Connection,
-  range: Range,
-  fetched: Fetched | ClientError,
-  options: ReadOptions
-): Effect.fn.Return<Read, ClientError> {
-  let read = fetched instanceof ClientError ? fetched : classify(range, fetched, options)
-  if (read instanceof ClientError && read.code === ErrorCode.OFFSET_OUT_OF_RANGE) {
-    const { topic, partition, from } = range
-    const start = yield* offsetOn(connection, { topic, partition }, START)
-    const reason = "the log was truncated or replaced during the read. Start the read again."
-    read = deletedUpTo(range, start) ?? brokerError(read.code, `Fetching ${topic}-${partition} at ${from}`, reason)
+  ranges: ReadonlyArray<Range>,
+  reads: Array<RangeRead | ClientError>
+): Effect.fn.Return<Array<RangeRead | ClientError>, ClientError> {
+  const code = ErrorCode.OFFSET_OUT_OF_RANGE
+  const outside = reads.flatMap((read, at) => (read instanceof ClientError && read.code === code ? at : []))
+  if (outside.length === 0) return reads
+  const places = outside.map((at) => ({ topic: ranges[at]!.topic, partition: ranges[at]!.partition }))
+  const reason = "the log was truncated or replaced during the read. Start the read again."
+  for (const [index, log] of (yield* offsetsOn(connection, places, { start: START })).entries()) {
+    const range = ranges[outside[index]!]!
+    const what = `Fetching ${range.topic}-${range.partition} at ${range.from}`
+    reads[outside[index]!] =
+      log instanceof ClientError ? log : (deletedUpTo(range, log.start) ?? brokerError(code, what, reason))
   }
-  return read instanceof ClientError ? yield* read : { ...read, connection }
+  return reads
 })
+
+const withOwnBytes = (fetched: Fetched): Fetched =>
+  fetched.records.length > 0 && fetched.records.buffer.byteLength > 2 * fetched.records.length
+    ? { ...fetched, records: new Uint8Array(fetched.records) }
+    : fetched
 
 /** Fetches once from distinct partitions at one broker. Returns a result for each range, in order. */
 export const readAt = Effect.fnUntraced(function* (
   connection: Connection,
-  ranges: ReadonlyArray<Range>,
+  ranges: ReadonlyArray<Range & { readonly maxBytes?: number }>,
   options: ReadOptions
 ): Effect.fn.Return<Array<Read | ClientError>, ClientError> {
   const { maxBytes, maxWaitMs = 0, isolationLevel = 1, fetch = fetchMany } = options
   const { responseBytes = Math.min(RESPONSE_BYTES_MAX, maxBytes * ranges.length) } = options
   yield* awaitQuota(connection)
-  const places = ranges.map(({ topic, topicId, partition, from }) => ({
+  const places = ranges.map(({ topic, topicId, partition, from, maxBytes: own = maxBytes }) => ({
     topic,
     topicId,
     partition,
     offset: from,
-    maxBytes
+    maxBytes: own
   }))
   const all = yield* fetch(connection, places, { maxBytes: responseBytes, minBytes: 1, maxWaitMs, isolationLevel })
   const throttleMs = all.find((one) => "throttleMs" in one)?.throttleMs ?? 0
   if (throttleMs > 0) {
-    throttledUntilMs.set(connection, (yield* nowMs) + Math.min(throttleMs, THROTTLE_MS_MAX))
+    connection.throttledUntilMs = (yield* nowMs) + Math.min(throttleMs, THROTTLE_MS_MAX)
     options.onThrottle?.(throttleMs)
   }
-  return yield* Effect.forEach(all, (one, at) =>
-    Effect.catch(readOf(connection, ranges[at]!, one, options), Effect.succeed)
+  const reads = all.map((one, at) =>
+    one instanceof ClientError ? one : classify(ranges[at]!, options.copies ? withOwnBytes(one) : one, options)
   )
+  const results = yield* explained(connection, ranges, reads)
+  return results.map((read) => (read instanceof ClientError ? read : { ...read, connection }))
 })
 
 /** Like `readAt`, at all leaders concurrently. After a retriable error of a range, the next round has fresh metadata. */
@@ -132,11 +142,8 @@ export const readRound = Effect.fnUntraced(function* (
   return ranges.map((range) => reads.get(range)!)
 })
 
-export const hasMoved = (read: Read | ClientError): boolean =>
-  "state" in read && (read.state === "advanced" || read.state === "deleted")
-
 /** A broker passes over a gap that a batch follows, so a batch at the log's last offset shows that it withholds records. */
-const endsInGap = Effect.fnUntraced(function* (
+export const endsInGap = Effect.fnUntraced(function* (
   client: KafkaClient,
   range: Range,
   { connection, stableOffset }: Read,
@@ -171,11 +178,17 @@ export const readNext = Effect.fnUntraced(function* (
     if (isGap && options.skipsGap) return { ...read, state: "advanced", nextOffset: end } satisfies Read
     return yield* noRecordsError(topic, partition, from, isGap)
   })
-  const deadlineMs = (yield* nowMs) + THROTTLED_TIMEOUTS * client.timeoutMs
+  const deadlineMs = (yield* nowMs) + TIMEOUTS.throttled * client.timeoutMs
   do {
     const read = yield* client.atLeader(topic, partition, attempt)
     if (read !== undefined) return read
   } while ((yield* nowMs) < deadlineMs)
-  const advice = `Raise the quota consumer_byte_rate or request_percentage of this user or of client id ${client.clientId}.`
-  return yield* clientError("timeout", `The broker throttles every read of ${topic}-${partition}. ${advice}`)
+  return yield* throttledError(client, range)
 })
+
+export const throttledError = ({ clientId }: KafkaClient, { topic, partition }: Range): ClientError =>
+  clientError(
+    "timeout",
+    `The broker throttles every read of ${topic}-${partition}. ` +
+      `Raise the quota consumer_byte_rate or request_percentage of this user or of client id ${clientId}.`
+  )
