@@ -8,6 +8,8 @@
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
+import type { Destination } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
 import {
   MetadataApi,
@@ -37,6 +39,7 @@ import {
 import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
 import { type Failures, FirstContact } from "./FirstContact.ts"
 import { retrying } from "./Retry.ts"
+import { destinationOf, exchange, isMisdirected, type Read, type Request, resultOf, type SendOptions } from "./Send.ts"
 import { SharedConnection } from "./SharedConnection.ts"
 import {
   ASK_AGAIN_MS,
@@ -81,6 +84,7 @@ export function partitionIn(metadata: Placements, { topic, partition }: Led): Pa
 }
 
 const DEFAULT_TIMEOUT_MS = 30_000
+const COORDINATORS_MAX = 1_024
 
 /** Calls at a certain broker share their connection only with calls that have the same purpose. */
 export const ConnectionPurpose: Context.Reference<string> = Context.Reference("chronik/client/ConnectionPurpose", {
@@ -117,6 +121,7 @@ export class KafkaClient {
   private notified = false
   /** The address of the broker that got the last call that any broker can serve. */
   private lastAsked: string | undefined
+  private readonly coordinators = new Map<string, BrokerAddress>()
   private readonly topics = new Map<string, TopicMetadata>()
 
   constructor(
@@ -480,6 +485,57 @@ export class KafkaClient {
       const broker = this.brokers.get(found.leaderId)
       return broker ?? (yield* noLeader(name, found))
     })
+  }
+
+  /**
+   * Sends a request to where its API says that it goes, and retries after a retriable error. `read` is part of each
+   * attempt. It returns the result, a `ClientError`, or an effect of either.
+   */
+  send<Req, Res, Result = Res>(
+    api: Api<Req, Res>,
+    request: Request<NoInfer<Req>>,
+    read?: (response: Res, connection: Connection) => Result,
+    options: SendOptions = {}
+  ): Effect.Effect<Read<Result>, ClientError> {
+    const call = (connection: Connection) => exchange(connection, api, request, options)
+    const finish = (response: Res, connection: Connection) =>
+      resultOf((read === undefined ? response : read(response, connection)) as Result)
+    const whole = (connection: Connection) =>
+      Effect.flatMap(call(connection), (response) => finish(response, connection))
+    const to = options.to ?? destinationOf(api, request)
+    if (to._tag === "Any" && api.changesState) return this.changeAtAny(whole)
+    if (to._tag !== "Coordinator") return this.at(to, whole)
+    const name = `${to.of} ${to.key}`
+    const forget = Effect.sync(() => void this.coordinators.delete(name))
+    return this.retry(() =>
+      Effect.gen({ self: this }, function* () {
+        let broker = this.coordinators.get(name)
+        if (broker === undefined) {
+          broker = this.reach(yield* this.onceAtAny((connection) => findCoordinator(connection, to.key, to.of)))
+          if (this.coordinators.size >= COORDINATORS_MAX) this.coordinators.clear()
+          this.coordinators.set(name, broker)
+        }
+        const role: Role = { ...to, address: keyOf(broker) }
+        const connection = yield* inRole(role, this.advertised(broker))
+        const response = yield* inRole(role, call(connection))
+        if (isMisdirected(response)) yield* forget
+        return yield* finish(response, connection)
+      }).pipe(Effect.onError(() => forget))
+    )
+  }
+
+  /** Like `send`, for a call that needs the connection: for several requests to one broker, or to see what it offers. */
+  at<A>(to: Destination, call: Call<A>): Effect.Effect<A, ClientError> {
+    switch (to._tag) {
+      case "Any":
+        return this.atAny(call)
+      case "Controller":
+        return this.atController(call)
+      case "Coordinator":
+        return this.atCoordinator(to.key, call, to.of)
+      case "Broker":
+        return this.atBroker(to.nodeId, call)
+    }
   }
 
   /** Runs a call at a partition's leader. After a retriable error, it retries with fresh metadata while `isWanted`. */

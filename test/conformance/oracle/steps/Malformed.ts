@@ -6,6 +6,7 @@
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { readingApi } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { message } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import type { ClusterModel } from "../ClusterModel.ts"
@@ -14,7 +15,7 @@ import { defineStep, type Step } from "../Step.ts"
 
 const nothing = (key: number) => {
   const empty = message("Nothing", { versions: "0+", flexible: "none" }, {})
-  return readingApi(key, `Api${key}`, empty, empty)
+  return readingApi(key, `Api${key}`, empty, empty, { goesTo: toAny })
 }
 
 const header = (key: number, version: number, body: Uint8Array = new Uint8Array(0)): Uint8Array => {

@@ -4,7 +4,8 @@
  * The descriptors define which versions can be decoded; an `Api` defines which versions ApiVersions advertises. The two
  * differ for a few APIs because of client behavior, which is explained where the API is declared.
  */
-import { includes, type Message, OPEN, type VersionRange } from "./Descriptor.ts"
+import { includes, type Message, OPEN, type Partially, type VersionRange } from "./Descriptor.ts"
+import type { Destination, OpenDestination } from "./Destination.ts"
 
 export interface Api<out Req = unknown, out Res = unknown> {
   readonly key: number
@@ -14,6 +15,8 @@ export interface Api<out Req = unknown, out Res = unknown> {
    * request. A lookup that creates a missing topic on the way, as Metadata and FindCoordinator can, does not count.
    */
   readonly changesState: boolean
+  /** Takes a request of this API. The type does not say so, because every API must also be an `Api<unknown>`. */
+  readonly goesTo: (request: never) => Destination | OpenDestination
   readonly request: Message<Req>
   readonly response: Message<Res>
   /** Lowest version that ApiVersions advertises. */
@@ -32,7 +35,8 @@ export interface Api<out Req = unknown, out Res = unknown> {
   readonly reportedAs?: Api
 }
 
-export interface ApiOptions {
+export interface ApiOptions<Req> {
+  readonly goesTo: (request: Partially<Req>) => Destination | OpenDestination
   /** The advertised minimum, if it differs from the descriptor's lowest version. */
   readonly minVersion?: number
   /** The advertised maximum, if the descriptor's newest version is still unstable in Kafka. */
@@ -53,13 +57,14 @@ const apiMaker =
     name: Name,
     request: Message<Req>,
     response: Message<Res>,
-    options: ApiOptions = {}
+    options: ApiOptions<NoInfer<Req>>
   ): Api<Req, Res> & { readonly name: Name } => {
     const maxVersion = options.maxVersion ?? request.versions.last
     return {
       key,
       name,
       changesState,
+      goesTo: options.goesTo,
       request,
       response,
       minVersion: options.minVersion ?? request.versions.first,

@@ -15,6 +15,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, records, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 
 export const ProduceRequest = message(
   "ProduceRequest",
@@ -84,4 +85,7 @@ export type ProduceResponse = TypeOf<typeof ProduceResponse>
 
 // Versions 0-2 are advertised because librdkafka before 2.11.1 silently stops compressing if the minimum is above 0
 // (KAFKA-18659). They are not decoded, because they use the older record formats.
-export const ProduceApi = changingApi(0, "Produce", ProduceRequest, ProduceResponse, { minVersion: 0 })
+export const ProduceApi = changingApi(0, "Produce", ProduceRequest, ProduceResponse, {
+  goesTo: toLeaders,
+  minVersion: 0
+})

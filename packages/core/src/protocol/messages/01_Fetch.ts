@@ -28,6 +28,7 @@ import {
   type TypeOf,
   uuid
 } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 
 export const FetchRequest = message(
   "FetchRequest",
@@ -139,4 +140,4 @@ export const FetchResponse = message(
 )
 export type FetchResponse = TypeOf<typeof FetchResponse>
 
-export const FetchApi = readingApi(1, "Fetch", FetchRequest, FetchResponse)
+export const FetchApi = readingApi(1, "Fetch", FetchRequest, FetchResponse, { goesTo: toLeaders })

@@ -10,6 +10,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 
 export const ListOffsetsRequest = message(
   "ListOffsetsRequest",
@@ -49,4 +50,6 @@ export const ListOffsetsResponse = message(
 )
 export type ListOffsetsResponse = TypeOf<typeof ListOffsetsResponse>
 
-export const ListOffsetsApi = readingApi(2, "ListOffsets", ListOffsetsRequest, ListOffsetsResponse)
+export const ListOffsetsApi = readingApi(2, "ListOffsets", ListOffsetsRequest, ListOffsetsResponse, {
+  goesTo: toLeaders
+})

@@ -11,6 +11,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 
 export const MetadataRequest = message(
   "MetadataRequest",
@@ -74,4 +75,4 @@ export const MetadataResponse = message(
 )
 export type MetadataResponse = TypeOf<typeof MetadataResponse>
 
-export const MetadataApi = readingApi(3, "Metadata", MetadataRequest, MetadataResponse)
+export const MetadataApi = readingApi(3, "Metadata", MetadataRequest, MetadataResponse, { goesTo: toAny })

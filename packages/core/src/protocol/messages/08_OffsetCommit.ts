@@ -10,6 +10,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const OffsetCommitRequest = message(
   "OffsetCommitRequest",
@@ -51,4 +52,6 @@ export const OffsetCommitResponse = message(
 )
 export type OffsetCommitResponse = TypeOf<typeof OffsetCommitResponse>
 
-export const OffsetCommitApi = changingApi(8, "OffsetCommit", OffsetCommitRequest, OffsetCommitResponse)
+export const OffsetCommitApi = changingApi(8, "OffsetCommit", OffsetCommitRequest, OffsetCommitResponse, {
+  goesTo: ({ groupId }) => toGroup(groupId)
+})

@@ -10,6 +10,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const OffsetFetchRequest = message(
   "OffsetFetchRequest",
@@ -80,4 +81,6 @@ export const OffsetFetchResponse = message(
 )
 export type OffsetFetchResponse = TypeOf<typeof OffsetFetchResponse>
 
-export const OffsetFetchApi = readingApi(9, "OffsetFetch", OffsetFetchRequest, OffsetFetchResponse)
+export const OffsetFetchApi = readingApi(9, "OffsetFetch", OffsetFetchRequest, OffsetFetchResponse, {
+  goesTo: ({ groupId, groups }) => toGroup(groups?.[0]?.groupId ?? groupId)
+})

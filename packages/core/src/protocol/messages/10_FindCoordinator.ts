@@ -6,6 +6,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 
 export const FindCoordinatorRequest = message(
   "FindCoordinatorRequest",
@@ -40,4 +41,6 @@ export const FindCoordinatorResponse = message(
 )
 export type FindCoordinatorResponse = TypeOf<typeof FindCoordinatorResponse>
 
-export const FindCoordinatorApi = readingApi(10, "FindCoordinator", FindCoordinatorRequest, FindCoordinatorResponse)
+export const FindCoordinatorApi = readingApi(10, "FindCoordinator", FindCoordinatorRequest, FindCoordinatorResponse, {
+  goesTo: toAny
+})

@@ -11,6 +11,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const JoinGroupRequest = message(
   "JoinGroupRequest",
@@ -52,4 +53,6 @@ export const JoinGroupResponse = message(
 )
 export type JoinGroupResponse = TypeOf<typeof JoinGroupResponse>
 
-export const JoinGroupApi = changingApi(11, "JoinGroup", JoinGroupRequest, JoinGroupResponse)
+export const JoinGroupApi = changingApi(11, "JoinGroup", JoinGroupRequest, JoinGroupResponse, {
+  goesTo: ({ groupId }) => toGroup(groupId)
+})

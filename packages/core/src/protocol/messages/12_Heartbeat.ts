@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const HeartbeatRequest = message(
   "HeartbeatRequest",
@@ -28,4 +29,6 @@ export const HeartbeatResponse = message(
 )
 export type HeartbeatResponse = TypeOf<typeof HeartbeatResponse>
 
-export const HeartbeatApi = changingApi(12, "Heartbeat", HeartbeatRequest, HeartbeatResponse)
+export const HeartbeatApi = changingApi(12, "Heartbeat", HeartbeatRequest, HeartbeatResponse, {
+  goesTo: ({ groupId }) => toGroup(groupId)
+})

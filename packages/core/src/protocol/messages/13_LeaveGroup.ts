@@ -6,6 +6,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const LeaveGroupRequest = message(
   "LeaveGroupRequest",
@@ -37,4 +38,6 @@ export const LeaveGroupResponse = message(
 )
 export type LeaveGroupResponse = TypeOf<typeof LeaveGroupResponse>
 
-export const LeaveGroupApi = changingApi(13, "LeaveGroup", LeaveGroupRequest, LeaveGroupResponse)
+export const LeaveGroupApi = changingApi(13, "LeaveGroup", LeaveGroupRequest, LeaveGroupResponse, {
+  goesTo: ({ groupId }) => toGroup(groupId)
+})

@@ -6,6 +6,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const SyncGroupRequest = message(
   "SyncGroupRequest",
@@ -38,4 +39,6 @@ export const SyncGroupResponse = message(
 )
 export type SyncGroupResponse = TypeOf<typeof SyncGroupResponse>
 
-export const SyncGroupApi = changingApi(14, "SyncGroup", SyncGroupRequest, SyncGroupResponse)
+export const SyncGroupApi = changingApi(14, "SyncGroup", SyncGroupRequest, SyncGroupResponse, {
+  goesTo: ({ groupId }) => toGroup(groupId)
+})

@@ -6,6 +6,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const DescribeGroupsRequest = message(
   "DescribeGroupsRequest",
@@ -43,4 +44,6 @@ export const DescribeGroupsResponse = message(
 )
 export type DescribeGroupsResponse = TypeOf<typeof DescribeGroupsResponse>
 
-export const DescribeGroupsApi = readingApi(15, "DescribeGroups", DescribeGroupsRequest, DescribeGroupsResponse)
+export const DescribeGroupsApi = readingApi(15, "DescribeGroups", DescribeGroupsRequest, DescribeGroupsResponse, {
+  goesTo: ({ groups }) => toGroup(groups?.[0])
+})

@@ -5,6 +5,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toChosenBroker } from "../codec/Destination.ts"
 
 export const ListGroupsRequest = message(
   "ListGroupsRequest",
@@ -38,4 +39,6 @@ export const ListGroupsResponse = message(
 )
 export type ListGroupsResponse = TypeOf<typeof ListGroupsResponse>
 
-export const ListGroupsApi = readingApi(16, "ListGroups", ListGroupsRequest, ListGroupsResponse)
+export const ListGroupsApi = readingApi(16, "ListGroups", ListGroupsRequest, ListGroupsResponse, {
+  goesTo: toChosenBroker
+})

@@ -7,6 +7,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int16, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toChosenBroker } from "../codec/Destination.ts"
 
 export const SaslHandshakeRequest = message(
   "SaslHandshakeRequest",
@@ -27,4 +28,6 @@ export const SaslHandshakeResponse = message(
 )
 export type SaslHandshakeResponse = TypeOf<typeof SaslHandshakeResponse>
 
-export const SaslHandshakeApi = readingApi(17, "SaslHandshake", SaslHandshakeRequest, SaslHandshakeResponse)
+export const SaslHandshakeApi = readingApi(17, "SaslHandshake", SaslHandshakeRequest, SaslHandshakeResponse, {
+  goesTo: toChosenBroker
+})

@@ -10,6 +10,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const ApiVersionsRequest = message(
   "ApiVersionsRequest",
@@ -59,5 +60,6 @@ export const ApiVersionsResponse = message(
 export type ApiVersionsResponse = TypeOf<typeof ApiVersionsResponse>
 
 export const ApiVersionsApi = readingApi(18, "ApiVersions", ApiVersionsRequest, ApiVersionsResponse, {
+  goesTo: toController,
   plainResponseHeader: true
 })

@@ -7,6 +7,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const CreateTopicsRequest = message(
   "CreateTopicsRequest",
@@ -60,4 +61,6 @@ export const CreateTopicsResponse = message(
 )
 export type CreateTopicsResponse = TypeOf<typeof CreateTopicsResponse>
 
-export const CreateTopicsApi = changingApi(19, "CreateTopics", CreateTopicsRequest, CreateTopicsResponse)
+export const CreateTopicsApi = changingApi(19, "CreateTopics", CreateTopicsRequest, CreateTopicsResponse, {
+  goesTo: toController
+})

@@ -6,6 +6,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const DeleteTopicsRequest = message(
   "DeleteTopicsRequest",
@@ -36,4 +37,6 @@ export const DeleteTopicsResponse = message(
 )
 export type DeleteTopicsResponse = TypeOf<typeof DeleteTopicsResponse>
 
-export const DeleteTopicsApi = changingApi(20, "DeleteTopics", DeleteTopicsRequest, DeleteTopicsResponse)
+export const DeleteTopicsApi = changingApi(20, "DeleteTopics", DeleteTopicsRequest, DeleteTopicsResponse, {
+  goesTo: toController
+})

@@ -6,6 +6,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 
 export const DeleteRecordsRequest = message(
   "DeleteRecordsRequest",
@@ -40,4 +41,6 @@ export const DeleteRecordsResponse = message(
 )
 export type DeleteRecordsResponse = TypeOf<typeof DeleteRecordsResponse>
 
-export const DeleteRecordsApi = changingApi(21, "DeleteRecords", DeleteRecordsRequest, DeleteRecordsResponse)
+export const DeleteRecordsApi = changingApi(21, "DeleteRecords", DeleteRecordsRequest, DeleteRecordsResponse, {
+  goesTo: toLeaders
+})

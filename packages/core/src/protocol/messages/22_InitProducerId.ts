@@ -6,6 +6,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toAny, toTransaction } from "../codec/Destination.ts"
 
 export const InitProducerIdRequest = message(
   "InitProducerIdRequest",
@@ -37,5 +38,6 @@ export type InitProducerIdResponse = TypeOf<typeof InitProducerIdResponse>
 
 // Version 6 (two-phase commit) is not advertised, because it is unstable in Kafka.
 export const InitProducerIdApi = changingApi(22, "InitProducerId", InitProducerIdRequest, InitProducerIdResponse, {
+  goesTo: ({ transactionalId }) => (typeof transactionalId === "string" ? toTransaction(transactionalId) : toAny()),
   maxVersion: 5
 })

@@ -5,6 +5,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 
 export const OffsetForLeaderEpochRequest = message(
   "OffsetForLeaderEpochRequest",
@@ -45,5 +46,6 @@ export const OffsetForLeaderEpochApi = readingApi(
   23,
   "OffsetForLeaderEpoch",
   OffsetForLeaderEpochRequest,
-  OffsetForLeaderEpochResponse
+  OffsetForLeaderEpochResponse,
+  { goesTo: toLeaders }
 )

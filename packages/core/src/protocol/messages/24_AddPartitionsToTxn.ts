@@ -9,6 +9,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toTransaction } from "../codec/Destination.ts"
 
 const addPartitionsToTxnTopic = {
   name: string("0+", { mapKey: true }),
@@ -63,5 +64,8 @@ export const AddPartitionsToTxnApi = changingApi(
   24,
   "AddPartitionsToTxn",
   AddPartitionsToTxnRequest,
-  AddPartitionsToTxnResponse
+  AddPartitionsToTxnResponse,
+  {
+    goesTo: (request) => toTransaction(request.transactions?.[0]?.transactionalId ?? request.v3AndBelowTransactionalId)
+  }
 )

@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toTransaction } from "../codec/Destination.ts"
 
 export const AddOffsetsToTxnRequest = message(
   "AddOffsetsToTxnRequest",
@@ -28,4 +29,6 @@ export const AddOffsetsToTxnResponse = message(
 )
 export type AddOffsetsToTxnResponse = TypeOf<typeof AddOffsetsToTxnResponse>
 
-export const AddOffsetsToTxnApi = changingApi(25, "AddOffsetsToTxn", AddOffsetsToTxnRequest, AddOffsetsToTxnResponse)
+export const AddOffsetsToTxnApi = changingApi(25, "AddOffsetsToTxn", AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, {
+  goesTo: ({ transactionalId }) => toTransaction(transactionalId)
+})

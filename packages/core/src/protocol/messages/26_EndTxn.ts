@@ -6,6 +6,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toTransaction } from "../codec/Destination.ts"
 
 export const EndTxnRequest = message(
   "EndTxnRequest",
@@ -31,4 +32,6 @@ export const EndTxnResponse = message(
 )
 export type EndTxnResponse = TypeOf<typeof EndTxnResponse>
 
-export const EndTxnApi = changingApi(26, "EndTxn", EndTxnRequest, EndTxnResponse)
+export const EndTxnApi = changingApi(26, "EndTxn", EndTxnRequest, EndTxnResponse, {
+  goesTo: ({ transactionalId }) => toTransaction(transactionalId)
+})

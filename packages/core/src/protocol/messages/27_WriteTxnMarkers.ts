@@ -6,6 +6,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 
 export const WriteTxnMarkersRequest = message(
   "WriteTxnMarkersRequest",
@@ -44,4 +45,6 @@ export const WriteTxnMarkersResponse = message(
 )
 export type WriteTxnMarkersResponse = TypeOf<typeof WriteTxnMarkersResponse>
 
-export const WriteTxnMarkersApi = changingApi(27, "WriteTxnMarkers", WriteTxnMarkersRequest, WriteTxnMarkersResponse)
+export const WriteTxnMarkersApi = changingApi(27, "WriteTxnMarkers", WriteTxnMarkersRequest, WriteTxnMarkersResponse, {
+  goesTo: toLeaders
+})

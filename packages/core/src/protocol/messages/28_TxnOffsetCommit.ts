@@ -8,6 +8,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const TxnOffsetCommitRequest = message(
   "TxnOffsetCommitRequest",
@@ -51,4 +52,6 @@ export const TxnOffsetCommitResponse = message(
 )
 export type TxnOffsetCommitResponse = TypeOf<typeof TxnOffsetCommitResponse>
 
-export const TxnOffsetCommitApi = changingApi(28, "TxnOffsetCommit", TxnOffsetCommitRequest, TxnOffsetCommitResponse)
+export const TxnOffsetCommitApi = changingApi(28, "TxnOffsetCommit", TxnOffsetCommitRequest, TxnOffsetCommitResponse, {
+  goesTo: ({ groupId }) => toGroup(groupId)
+})

@@ -8,6 +8,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const DescribeAclsRequest = message(
   "DescribeAclsRequest",
@@ -46,4 +47,6 @@ export const DescribeAclsResponse = message(
 )
 export type DescribeAclsResponse = TypeOf<typeof DescribeAclsResponse>
 
-export const DescribeAclsApi = readingApi(29, "DescribeAcls", DescribeAclsRequest, DescribeAclsResponse)
+export const DescribeAclsApi = readingApi(29, "DescribeAcls", DescribeAclsRequest, DescribeAclsResponse, {
+  goesTo: toController
+})

@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const CreateAclsRequest = message(
   "CreateAclsRequest",
@@ -36,4 +37,6 @@ export const CreateAclsResponse = message(
 )
 export type CreateAclsResponse = TypeOf<typeof CreateAclsResponse>
 
-export const CreateAclsApi = changingApi(30, "CreateAcls", CreateAclsRequest, CreateAclsResponse)
+export const CreateAclsApi = changingApi(30, "CreateAcls", CreateAclsRequest, CreateAclsResponse, {
+  goesTo: toController
+})

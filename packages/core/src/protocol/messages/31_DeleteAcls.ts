@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const DeleteAclsRequest = message(
   "DeleteAclsRequest",
@@ -47,4 +48,6 @@ export const DeleteAclsResponse = message(
 )
 export type DeleteAclsResponse = TypeOf<typeof DeleteAclsResponse>
 
-export const DeleteAclsApi = changingApi(31, "DeleteAcls", DeleteAclsRequest, DeleteAclsResponse)
+export const DeleteAclsApi = changingApi(31, "DeleteAcls", DeleteAclsRequest, DeleteAclsResponse, {
+  goesTo: toController
+})

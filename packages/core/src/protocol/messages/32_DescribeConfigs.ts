@@ -5,6 +5,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toConfigOwner } from "../codec/Destination.ts"
 
 export const DescribeConfigsRequest = message(
   "DescribeConfigsRequest",
@@ -54,4 +55,6 @@ export const DescribeConfigsResponse = message(
 )
 export type DescribeConfigsResponse = TypeOf<typeof DescribeConfigsResponse>
 
-export const DescribeConfigsApi = readingApi(32, "DescribeConfigs", DescribeConfigsRequest, DescribeConfigsResponse)
+export const DescribeConfigsApi = readingApi(32, "DescribeConfigs", DescribeConfigsRequest, DescribeConfigsResponse, {
+  goesTo: ({ resources }) => toConfigOwner(resources?.[0])
+})

@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toConfigOwner } from "../codec/Destination.ts"
 
 export const AlterConfigsRequest = message(
   "AlterConfigsRequest",
@@ -38,4 +39,6 @@ export const AlterConfigsResponse = message(
 )
 export type AlterConfigsResponse = TypeOf<typeof AlterConfigsResponse>
 
-export const AlterConfigsApi = changingApi(33, "AlterConfigs", AlterConfigsRequest, AlterConfigsResponse)
+export const AlterConfigsApi = changingApi(33, "AlterConfigs", AlterConfigsRequest, AlterConfigsResponse, {
+  goesTo: ({ resources }) => toConfigOwner(resources?.[0])
+})

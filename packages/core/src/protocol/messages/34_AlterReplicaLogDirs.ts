@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toChosenBroker } from "../codec/Destination.ts"
 
 export const AlterReplicaLogDirsRequest = message(
   "AlterReplicaLogDirsRequest",
@@ -41,5 +42,6 @@ export const AlterReplicaLogDirsApi = changingApi(
   34,
   "AlterReplicaLogDirs",
   AlterReplicaLogDirsRequest,
-  AlterReplicaLogDirsResponse
+  AlterReplicaLogDirsResponse,
+  { goesTo: toChosenBroker }
 )

@@ -7,6 +7,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toChosenBroker } from "../codec/Destination.ts"
 
 export const DescribeLogDirsRequest = message(
   "DescribeLogDirsRequest",
@@ -50,4 +51,6 @@ export const DescribeLogDirsResponse = message(
 )
 export type DescribeLogDirsResponse = TypeOf<typeof DescribeLogDirsResponse>
 
-export const DescribeLogDirsApi = readingApi(35, "DescribeLogDirs", DescribeLogDirsRequest, DescribeLogDirsResponse)
+export const DescribeLogDirsApi = readingApi(35, "DescribeLogDirs", DescribeLogDirsRequest, DescribeLogDirsResponse, {
+  goesTo: toChosenBroker
+})

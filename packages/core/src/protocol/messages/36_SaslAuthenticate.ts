@@ -6,6 +6,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { bytes, int16, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toChosenBroker } from "../codec/Destination.ts"
 
 export const SaslAuthenticateRequest = message(
   "SaslAuthenticateRequest",
@@ -28,4 +29,10 @@ export const SaslAuthenticateResponse = message(
 )
 export type SaslAuthenticateResponse = TypeOf<typeof SaslAuthenticateResponse>
 
-export const SaslAuthenticateApi = readingApi(36, "SaslAuthenticate", SaslAuthenticateRequest, SaslAuthenticateResponse)
+export const SaslAuthenticateApi = readingApi(
+  36,
+  "SaslAuthenticate",
+  SaslAuthenticateRequest,
+  SaslAuthenticateResponse,
+  { goesTo: toChosenBroker }
+)

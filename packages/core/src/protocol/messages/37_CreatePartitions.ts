@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const CreatePartitionsRequest = message(
   "CreatePartitionsRequest",
@@ -45,5 +46,6 @@ export const CreatePartitionsApi = changingApi(
   37,
   "CreatePartitions",
   CreatePartitionsRequest,
-  CreatePartitionsResponse
+  CreatePartitionsResponse,
+  { goesTo: toController }
 )

@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bytes, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 
 export const CreateDelegationTokenRequest = message(
   "CreateDelegationTokenRequest",
@@ -44,5 +45,6 @@ export const CreateDelegationTokenApi = changingApi(
   38,
   "CreateDelegationToken",
   CreateDelegationTokenRequest,
-  CreateDelegationTokenResponse
+  CreateDelegationTokenResponse,
+  { goesTo: toAny }
 )

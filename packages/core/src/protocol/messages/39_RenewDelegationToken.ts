@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { bytes, int16, int32, int64, message, type TypeOf } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 
 export const RenewDelegationTokenRequest = message(
   "RenewDelegationTokenRequest",
@@ -31,5 +32,6 @@ export const RenewDelegationTokenApi = changingApi(
   39,
   "RenewDelegationToken",
   RenewDelegationTokenRequest,
-  RenewDelegationTokenResponse
+  RenewDelegationTokenResponse,
+  { goesTo: toAny }
 )

@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { bytes, int16, int32, int64, message, type TypeOf } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 
 export const ExpireDelegationTokenRequest = message(
   "ExpireDelegationTokenRequest",
@@ -31,5 +32,6 @@ export const ExpireDelegationTokenApi = changingApi(
   40,
   "ExpireDelegationToken",
   ExpireDelegationTokenRequest,
-  ExpireDelegationTokenResponse
+  ExpireDelegationTokenResponse,
+  { goesTo: toAny }
 )

@@ -5,6 +5,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bytes, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 
 export const DescribeDelegationTokenRequest = message(
   "DescribeDelegationTokenRequest",
@@ -51,5 +52,6 @@ export const DescribeDelegationTokenApi = readingApi(
   41,
   "DescribeDelegationToken",
   DescribeDelegationTokenRequest,
-  DescribeDelegationTokenResponse
+  DescribeDelegationTokenResponse,
+  { goesTo: toAny }
 )

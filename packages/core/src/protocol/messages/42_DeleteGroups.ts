@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const DeleteGroupsRequest = message(
   "DeleteGroupsRequest",
@@ -29,4 +30,6 @@ export const DeleteGroupsResponse = message(
 )
 export type DeleteGroupsResponse = TypeOf<typeof DeleteGroupsResponse>
 
-export const DeleteGroupsApi = changingApi(42, "DeleteGroups", DeleteGroupsRequest, DeleteGroupsResponse)
+export const DeleteGroupsApi = changingApi(42, "DeleteGroups", DeleteGroupsRequest, DeleteGroupsResponse, {
+  goesTo: ({ groupsNames }) => toGroup(groupsNames?.[0])
+})

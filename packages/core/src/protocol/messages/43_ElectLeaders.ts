@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const ElectLeadersRequest = message(
   "ElectLeadersRequest",
@@ -42,4 +43,6 @@ export const ElectLeadersResponse = message(
 )
 export type ElectLeadersResponse = TypeOf<typeof ElectLeadersResponse>
 
-export const ElectLeadersApi = changingApi(43, "ElectLeaders", ElectLeadersRequest, ElectLeadersResponse)
+export const ElectLeadersApi = changingApi(43, "ElectLeaders", ElectLeadersRequest, ElectLeadersResponse, {
+  goesTo: toController
+})

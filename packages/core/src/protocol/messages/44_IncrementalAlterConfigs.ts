@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toConfigOwner } from "../codec/Destination.ts"
 
 export const IncrementalAlterConfigsRequest = message(
   "IncrementalAlterConfigsRequest",
@@ -43,5 +44,6 @@ export const IncrementalAlterConfigsApi = changingApi(
   44,
   "IncrementalAlterConfigs",
   IncrementalAlterConfigsRequest,
-  IncrementalAlterConfigsResponse
+  IncrementalAlterConfigsResponse,
+  { goesTo: ({ resources }) => toConfigOwner(resources?.[0]) }
 )

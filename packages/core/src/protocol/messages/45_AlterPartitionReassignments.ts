@@ -6,6 +6,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const AlterPartitionReassignmentsRequest = message(
   "AlterPartitionReassignmentsRequest",
@@ -48,5 +49,6 @@ export const AlterPartitionReassignmentsApi = changingApi(
   45,
   "AlterPartitionReassignments",
   AlterPartitionReassignmentsRequest,
-  AlterPartitionReassignmentsResponse
+  AlterPartitionReassignmentsResponse,
+  { goesTo: toController }
 )

@@ -3,6 +3,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 
 export const ListPartitionReassignmentsRequest = message(
   "ListPartitionReassignmentsRequest",
@@ -45,5 +46,6 @@ export const ListPartitionReassignmentsApi = readingApi(
   46,
   "ListPartitionReassignments",
   ListPartitionReassignmentsRequest,
-  ListPartitionReassignmentsResponse
+  ListPartitionReassignmentsResponse,
+  { goesTo: toAny }
 )

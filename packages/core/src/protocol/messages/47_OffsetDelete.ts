@@ -4,6 +4,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const OffsetDeleteRequest = message(
   "OffsetDeleteRequest",
@@ -37,4 +38,6 @@ export const OffsetDeleteResponse = message(
 )
 export type OffsetDeleteResponse = TypeOf<typeof OffsetDeleteResponse>
 
-export const OffsetDeleteApi = changingApi(47, "OffsetDelete", OffsetDeleteRequest, OffsetDeleteResponse)
+export const OffsetDeleteApi = changingApi(47, "OffsetDelete", OffsetDeleteRequest, OffsetDeleteResponse, {
+  goesTo: ({ groupId }) => toGroup(groupId)
+})

@@ -6,6 +6,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, float64, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const DescribeClientQuotasRequest = message(
   "DescribeClientQuotasRequest",
@@ -50,5 +51,6 @@ export const DescribeClientQuotasApi = readingApi(
   48,
   "DescribeClientQuotas",
   DescribeClientQuotasRequest,
-  DescribeClientQuotasResponse
+  DescribeClientQuotasResponse,
+  { goesTo: toController }
 )

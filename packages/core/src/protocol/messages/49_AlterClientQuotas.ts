@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, float64, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const AlterClientQuotasRequest = message(
   "AlterClientQuotasRequest",
@@ -47,5 +48,6 @@ export const AlterClientQuotasApi = changingApi(
   49,
   "AlterClientQuotas",
   AlterClientQuotasRequest,
-  AlterClientQuotasResponse
+  AlterClientQuotasResponse,
+  { goesTo: toController }
 )

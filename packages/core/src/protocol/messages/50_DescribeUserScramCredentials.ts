@@ -4,6 +4,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const DescribeUserScramCredentialsRequest = message(
   "DescribeUserScramCredentialsRequest",
@@ -54,5 +55,6 @@ export const DescribeUserScramCredentialsApi = readingApi(
   50,
   "DescribeUserScramCredentials",
   DescribeUserScramCredentialsRequest,
-  DescribeUserScramCredentialsResponse
+  DescribeUserScramCredentialsResponse,
+  { goesTo: toController }
 )

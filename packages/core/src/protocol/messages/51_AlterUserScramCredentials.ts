@@ -4,6 +4,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bytes, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const AlterUserScramCredentialsRequest = message(
   "AlterUserScramCredentialsRequest",
@@ -42,5 +43,6 @@ export const AlterUserScramCredentialsApi = changingApi(
   51,
   "AlterUserScramCredentials",
   AlterUserScramCredentialsRequest,
-  AlterUserScramCredentialsResponse
+  AlterUserScramCredentialsResponse,
+  { goesTo: toController }
 )

@@ -6,6 +6,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uint16, uuid } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 
 export const DescribeQuorumRequest = message(
   "DescribeQuorumRequest",
@@ -60,4 +61,6 @@ export const DescribeQuorumResponse = message(
 )
 export type DescribeQuorumResponse = TypeOf<typeof DescribeQuorumResponse>
 
-export const DescribeQuorumApi = readingApi(55, "DescribeQuorum", DescribeQuorumRequest, DescribeQuorumResponse)
+export const DescribeQuorumApi = readingApi(55, "DescribeQuorum", DescribeQuorumRequest, DescribeQuorumResponse, {
+  goesTo: toAny
+})

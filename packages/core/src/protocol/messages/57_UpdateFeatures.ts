@@ -6,6 +6,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const UpdateFeaturesRequest = message(
   "UpdateFeaturesRequest",
@@ -43,4 +44,6 @@ export const UpdateFeaturesResponse = message(
 )
 export type UpdateFeaturesResponse = TypeOf<typeof UpdateFeaturesResponse>
 
-export const UpdateFeaturesApi = changingApi(57, "UpdateFeatures", UpdateFeaturesRequest, UpdateFeaturesResponse)
+export const UpdateFeaturesApi = changingApi(57, "UpdateFeatures", UpdateFeaturesRequest, UpdateFeaturesResponse, {
+  goesTo: toController
+})

@@ -5,6 +5,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 
 export const DescribeClusterRequest = message(
   "DescribeClusterRequest",
@@ -43,4 +44,6 @@ export const DescribeClusterResponse = message(
 )
 export type DescribeClusterResponse = TypeOf<typeof DescribeClusterResponse>
 
-export const DescribeClusterApi = readingApi(60, "DescribeCluster", DescribeClusterRequest, DescribeClusterResponse)
+export const DescribeClusterApi = readingApi(60, "DescribeCluster", DescribeClusterRequest, DescribeClusterResponse, {
+  goesTo: toAny
+})

@@ -3,6 +3,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 
 export const DescribeProducersRequest = message(
   "DescribeProducersRequest",
@@ -45,5 +46,6 @@ export const DescribeProducersApi = readingApi(
   61,
   "DescribeProducers",
   DescribeProducersRequest,
-  DescribeProducersResponse
+  DescribeProducersResponse,
+  { goesTo: toLeaders }
 )

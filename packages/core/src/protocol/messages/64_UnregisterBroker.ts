@@ -3,6 +3,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const UnregisterBrokerRequest = message(
   "UnregisterBrokerRequest",
@@ -26,5 +27,6 @@ export const UnregisterBrokerApi = changingApi(
   64,
   "UnregisterBroker",
   UnregisterBrokerRequest,
-  UnregisterBrokerResponse
+  UnregisterBrokerResponse,
+  { goesTo: toController }
 )

@@ -3,6 +3,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toTransaction } from "../codec/Destination.ts"
 
 export const DescribeTransactionsRequest = message(
   "DescribeTransactionsRequest",
@@ -39,5 +40,6 @@ export const DescribeTransactionsApi = readingApi(
   65,
   "DescribeTransactions",
   DescribeTransactionsRequest,
-  DescribeTransactionsResponse
+  DescribeTransactionsResponse,
+  { goesTo: ({ transactionalIds }) => toTransaction(transactionalIds?.[0]) }
 )

@@ -5,6 +5,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toChosenBroker } from "../codec/Destination.ts"
 
 export const ListTransactionsRequest = message(
   "ListTransactionsRequest",
@@ -38,4 +39,10 @@ export const ListTransactionsResponse = message(
 )
 export type ListTransactionsResponse = TypeOf<typeof ListTransactionsResponse>
 
-export const ListTransactionsApi = readingApi(66, "ListTransactions", ListTransactionsRequest, ListTransactionsResponse)
+export const ListTransactionsApi = readingApi(
+  66,
+  "ListTransactions",
+  ListTransactionsRequest,
+  ListTransactionsResponse,
+  { goesTo: toChosenBroker }
+)

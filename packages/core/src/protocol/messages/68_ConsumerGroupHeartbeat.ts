@@ -9,6 +9,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const ConsumerGroupHeartbeatRequest = message(
   "ConsumerGroupHeartbeatRequest",
@@ -65,5 +66,6 @@ export const ConsumerGroupHeartbeatApi = changingApi(
   68,
   "ConsumerGroupHeartbeat",
   ConsumerGroupHeartbeatRequest,
-  ConsumerGroupHeartbeatResponse
+  ConsumerGroupHeartbeatResponse,
+  { goesTo: ({ groupId }) => toGroup(groupId) }
 )

@@ -5,6 +5,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const ConsumerGroupDescribeRequest = message(
   "ConsumerGroupDescribeRequest",
@@ -62,5 +63,6 @@ export const ConsumerGroupDescribeApi = readingApi(
   69,
   "ConsumerGroupDescribe",
   ConsumerGroupDescribeRequest,
-  ConsumerGroupDescribeResponse
+  ConsumerGroupDescribeResponse,
+  { goesTo: ({ groupIds }) => toGroup(groupIds?.[0]) }
 )

@@ -6,6 +6,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const ListConfigResourcesRequest = message(
   "ListConfigResourcesRequest",
@@ -34,5 +35,6 @@ export const ListConfigResourcesApi = readingApi(
   74,
   "ListConfigResources",
   ListConfigResourcesRequest,
-  ListConfigResourcesResponse
+  ListConfigResourcesResponse,
+  { goesTo: toController }
 )

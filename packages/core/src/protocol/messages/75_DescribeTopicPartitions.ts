@@ -3,6 +3,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 
 export const DescribeTopicPartitionsRequest = message(
   "DescribeTopicPartitionsRequest",
@@ -63,5 +64,6 @@ export const DescribeTopicPartitionsApi = readingApi(
   75,
   "DescribeTopicPartitions",
   DescribeTopicPartitionsRequest,
-  DescribeTopicPartitionsResponse
+  DescribeTopicPartitionsResponse,
+  { goesTo: toAny }
 )

@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const ShareGroupHeartbeatRequest = message(
   "ShareGroupHeartbeatRequest",
@@ -47,5 +48,6 @@ export const ShareGroupHeartbeatApi = changingApi(
   76,
   "ShareGroupHeartbeat",
   ShareGroupHeartbeatRequest,
-  ShareGroupHeartbeatResponse
+  ShareGroupHeartbeatResponse,
+  { goesTo: ({ groupId }) => toGroup(groupId) }
 )

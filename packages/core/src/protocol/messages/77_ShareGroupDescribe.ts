@@ -1,6 +1,7 @@
 /** ShareGroupDescribe: describes share groups, with their members and assignments (KIP-932). */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const ShareGroupDescribeRequest = message(
   "ShareGroupDescribeRequest",
@@ -50,5 +51,6 @@ export const ShareGroupDescribeApi = readingApi(
   77,
   "ShareGroupDescribe",
   ShareGroupDescribeRequest,
-  ShareGroupDescribeResponse
+  ShareGroupDescribeResponse,
+  { goesTo: ({ groupIds }) => toGroup(groupIds?.[0]) }
 )

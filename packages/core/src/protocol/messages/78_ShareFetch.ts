@@ -21,6 +21,7 @@ import {
   type TypeOf,
   uuid
 } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 
 export const ShareFetchRequest = message(
   "ShareFetchRequest",
@@ -96,4 +97,4 @@ export const ShareFetchResponse = message(
 )
 export type ShareFetchResponse = TypeOf<typeof ShareFetchResponse>
 
-export const ShareFetchApi = changingApi(78, "ShareFetch", ShareFetchRequest, ShareFetchResponse)
+export const ShareFetchApi = changingApi(78, "ShareFetch", ShareFetchRequest, ShareFetchResponse, { goesTo: toLeaders })

@@ -19,6 +19,7 @@ import {
   type TypeOf,
   uuid
 } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 
 export const ShareAcknowledgeRequest = message(
   "ShareAcknowledgeRequest",
@@ -79,5 +80,6 @@ export const ShareAcknowledgeApi = changingApi(
   79,
   "ShareAcknowledge",
   ShareAcknowledgeRequest,
-  ShareAcknowledgeResponse
+  ShareAcknowledgeResponse,
+  { goesTo: toLeaders }
 )

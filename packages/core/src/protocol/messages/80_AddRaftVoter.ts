@@ -5,6 +5,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf, uint16, uuid } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const AddRaftVoterRequest = message(
   "AddRaftVoterRequest",
@@ -31,4 +32,6 @@ export const AddRaftVoterResponse = message(
 )
 export type AddRaftVoterResponse = TypeOf<typeof AddRaftVoterResponse>
 
-export const AddRaftVoterApi = changingApi(80, "AddRaftVoter", AddRaftVoterRequest, AddRaftVoterResponse)
+export const AddRaftVoterApi = changingApi(80, "AddRaftVoter", AddRaftVoterRequest, AddRaftVoterResponse, {
+  goesTo: toController
+})

@@ -3,6 +3,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 
 export const RemoveRaftVoterRequest = message(
   "RemoveRaftVoterRequest",
@@ -22,4 +23,6 @@ export const RemoveRaftVoterResponse = message(
 )
 export type RemoveRaftVoterResponse = TypeOf<typeof RemoveRaftVoterResponse>
 
-export const RemoveRaftVoterApi = changingApi(81, "RemoveRaftVoter", RemoveRaftVoterRequest, RemoveRaftVoterResponse)
+export const RemoveRaftVoterApi = changingApi(81, "RemoveRaftVoter", RemoveRaftVoterRequest, RemoveRaftVoterResponse, {
+  goesTo: toController
+})

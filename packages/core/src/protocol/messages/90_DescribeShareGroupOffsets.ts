@@ -5,6 +5,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const DescribeShareGroupOffsetsRequest = message(
   "DescribeShareGroupOffsetsRequest",
@@ -57,5 +58,6 @@ export const DescribeShareGroupOffsetsApi = readingApi(
   90,
   "DescribeShareGroupOffsets",
   DescribeShareGroupOffsetsRequest,
-  DescribeShareGroupOffsetsResponse
+  DescribeShareGroupOffsetsResponse,
+  { goesTo: ({ groups }) => toGroup(groups?.[0]?.groupId) }
 )

@@ -1,6 +1,7 @@
 /** AlterShareGroupOffsets: sets the start offsets of an empty share group (KIP-932). */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const AlterShareGroupOffsetsRequest = message(
   "AlterShareGroupOffsetsRequest",
@@ -42,5 +43,6 @@ export const AlterShareGroupOffsetsApi = changingApi(
   91,
   "AlterShareGroupOffsets",
   AlterShareGroupOffsetsRequest,
-  AlterShareGroupOffsetsResponse
+  AlterShareGroupOffsetsResponse,
+  { goesTo: ({ groupId }) => toGroup(groupId) }
 )

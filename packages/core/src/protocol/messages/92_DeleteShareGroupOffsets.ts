@@ -1,6 +1,7 @@
 /** DeleteShareGroupOffsets: deletes an empty share group's state for some topics (KIP-932). */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 
 export const DeleteShareGroupOffsetsRequest = message(
   "DeleteShareGroupOffsetsRequest",
@@ -35,5 +36,6 @@ export const DeleteShareGroupOffsetsApi = changingApi(
   92,
   "DeleteShareGroupOffsets",
   DeleteShareGroupOffsetsRequest,
-  DeleteShareGroupOffsetsResponse
+  DeleteShareGroupOffsetsResponse,
+  { goesTo: ({ groupId }) => toGroup(groupId) }
 )

@@ -1,6 +1,7 @@
 /** AlterMembership: sets a node's desired membership (`metadata/DesiredMembership`). */
 import { changingApi } from "../codec/Api.ts"
 import { bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 import { IncrementalAlterConfigsApi } from "../messages/44_IncrementalAlterConfigs.ts"
 
 export const AlterMembershipRequest = message(
@@ -28,6 +29,6 @@ export const AlterMembershipResponse = message(
 export type AlterMembershipResponse = TypeOf<typeof AlterMembershipResponse>
 
 export const AlterMembershipApi = {
-  ...changingApi(30_004, "AlterMembership", AlterMembershipRequest, AlterMembershipResponse),
+  ...changingApi(30_004, "AlterMembership", AlterMembershipRequest, AlterMembershipResponse, { goesTo: toAny }),
   reportedAs: IncrementalAlterConfigsApi
 }

@@ -4,6 +4,7 @@
  */
 import { changingApi } from "../codec/Api.ts"
 import { int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 import { ProduceApi } from "../messages/00_Produce.ts"
 
 export const CheckImportBacklogRequest = message(
@@ -28,6 +29,8 @@ export const CheckImportBacklogResponse = message(
 export type CheckImportBacklogResponse = TypeOf<typeof CheckImportBacklogResponse>
 
 export const CheckImportBacklogApi = {
-  ...changingApi(30_001, "CheckImportBacklog", CheckImportBacklogRequest, CheckImportBacklogResponse),
+  ...changingApi(30_001, "CheckImportBacklog", CheckImportBacklogRequest, CheckImportBacklogResponse, {
+    goesTo: toLeaders
+  }),
   reportedAs: ProduceApi
 }

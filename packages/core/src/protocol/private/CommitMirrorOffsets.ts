@@ -1,6 +1,7 @@
 /** CommitMirrorOffsets: stores a group's offsets from another cluster (docs/internals/mirror.md). */
 import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toGroup } from "../codec/Destination.ts"
 import { OffsetCommitApi } from "../messages/08_OffsetCommit.ts"
 
 export const CommitMirrorOffsetsRequest = message(
@@ -40,6 +41,8 @@ export const CommitMirrorOffsetsResponse = message(
 export type CommitMirrorOffsetsResponse = TypeOf<typeof CommitMirrorOffsetsResponse>
 
 export const CommitMirrorOffsetsApi = {
-  ...changingApi(30_002, "CommitMirrorOffsets", CommitMirrorOffsetsRequest, CommitMirrorOffsetsResponse),
+  ...changingApi(30_002, "CommitMirrorOffsets", CommitMirrorOffsetsRequest, CommitMirrorOffsetsResponse, {
+    goesTo: ({ groupId }) => toGroup(groupId)
+  }),
   reportedAs: OffsetCommitApi
 }

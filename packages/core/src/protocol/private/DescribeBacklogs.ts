@@ -4,6 +4,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 import { ListOffsetsApi } from "../messages/02_ListOffsets.ts"
 
 const NONE = { default: -1 }
@@ -55,6 +56,6 @@ export const DescribeBacklogsResponse = message(
 export type DescribeBacklogsResponse = TypeOf<typeof DescribeBacklogsResponse>
 
 export const DescribeBacklogsApi = {
-  ...readingApi(30_008, "DescribeBacklogs", DescribeBacklogsRequest, DescribeBacklogsResponse),
+  ...readingApi(30_008, "DescribeBacklogs", DescribeBacklogsRequest, DescribeBacklogsResponse, { goesTo: toLeaders }),
   reportedAs: ListOffsetsApi
 }

@@ -4,6 +4,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toChosenBroker, toGroup } from "../codec/Destination.ts"
 import { DescribeGroupsApi } from "../messages/15_DescribeGroups.ts"
 
 export const DescribeGroupStatesRequest = message(
@@ -45,6 +46,8 @@ export const DescribeGroupStatesResponse = message(
 export type DescribeGroupStatesResponse = TypeOf<typeof DescribeGroupStatesResponse>
 
 export const DescribeGroupStatesApi = {
-  ...readingApi(30_007, "DescribeGroupStates", DescribeGroupStatesRequest, DescribeGroupStatesResponse),
+  ...readingApi(30_007, "DescribeGroupStates", DescribeGroupStatesRequest, DescribeGroupStatesResponse, {
+    goesTo: ({ groupId }) => (typeof groupId === "string" ? toGroup(groupId) : toChosenBroker())
+  }),
   reportedAs: DescribeGroupsApi
 }

@@ -1,6 +1,7 @@
 /** DescribePermission: asks a node whether the caller has a permission. Only a node with an authorizer offers it. */
 import { readingApi } from "../codec/Api.ts"
 import { bool, int8, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toAny } from "../codec/Destination.ts"
 import { DescribeClusterApi } from "../messages/60_DescribeCluster.ts"
 
 export const DescribePermissionRequest = message(
@@ -18,6 +19,6 @@ export const DescribePermissionResponse = message(
 export type DescribePermissionResponse = TypeOf<typeof DescribePermissionResponse>
 
 export const DescribePermissionApi = {
-  ...readingApi(30_009, "DescribePermission", DescribePermissionRequest, DescribePermissionResponse),
+  ...readingApi(30_009, "DescribePermission", DescribePermissionRequest, DescribePermissionResponse, { goesTo: toAny }),
   reportedAs: DescribeClusterApi
 }

@@ -1,6 +1,7 @@
 /** ImportBatches: appends batches to one partition, at the offsets in their headers (docs/internals/restore.md). */
 import { changingApi } from "../codec/Api.ts"
 import { int16, int32, int64, message, records, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import { toLeaders } from "../codec/Destination.ts"
 import { ProduceApi } from "../messages/00_Produce.ts"
 
 export const ImportBatchesRequest = message(
@@ -32,6 +33,6 @@ export const ImportBatchesResponse = message(
 export type ImportBatchesResponse = TypeOf<typeof ImportBatchesResponse>
 
 export const ImportBatchesApi = {
-  ...changingApi(30_000, "ImportBatches", ImportBatchesRequest, ImportBatchesResponse),
+  ...changingApi(30_000, "ImportBatches", ImportBatchesRequest, ImportBatchesResponse, { goesTo: toLeaders }),
   reportedAs: ProduceApi
 }

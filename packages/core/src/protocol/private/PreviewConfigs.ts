@@ -4,6 +4,7 @@
  */
 import { readingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toChosenBroker } from "../codec/Destination.ts"
 import { DescribeConfigsApi } from "../messages/32_DescribeConfigs.ts"
 
 export const PreviewConfigsRequest = message(
@@ -53,6 +54,6 @@ export const PreviewConfigsResponse = message(
 export type PreviewConfigsResponse = TypeOf<typeof PreviewConfigsResponse>
 
 export const PreviewConfigsApi = {
-  ...readingApi(30_005, "PreviewConfigs", PreviewConfigsRequest, PreviewConfigsResponse),
+  ...readingApi(30_005, "PreviewConfigs", PreviewConfigsRequest, PreviewConfigsResponse, { goesTo: toChosenBroker }),
   reportedAs: DescribeConfigsApi
 }

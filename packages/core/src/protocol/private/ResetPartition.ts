@@ -1,6 +1,7 @@
 /** ResetPartition: restarts a partition whose replicas are all lost, or repairs its damaged only replica. */
 import { changingApi } from "../codec/Api.ts"
 import { bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toController } from "../codec/Destination.ts"
 import { ElectLeadersApi } from "../messages/43_ElectLeaders.ts"
 
 export const ResetPartitionRequest = message(
@@ -32,6 +33,6 @@ export const ResetPartitionResponse = message(
 export type ResetPartitionResponse = TypeOf<typeof ResetPartitionResponse>
 
 export const ResetPartitionApi = {
-  ...changingApi(30_003, "ResetPartition", ResetPartitionRequest, ResetPartitionResponse),
+  ...changingApi(30_003, "ResetPartition", ResetPartitionRequest, ResetPartitionResponse, { goesTo: toController }),
   reportedAs: ElectLeadersApi
 }

@@ -1,6 +1,7 @@
 /** ValidateRequest: asks a node whether it would reject one of Kafka's changing requests, without performing it. */
 import { readingApi } from "../codec/Api.ts"
 import { bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { toChosenBroker } from "../codec/Destination.ts"
 import { DescribeClusterApi } from "../messages/60_DescribeCluster.ts"
 
 export const ValidateRequestRequest = message(
@@ -30,6 +31,6 @@ export const ValidateRequestResponse = message(
 export type ValidateRequestResponse = TypeOf<typeof ValidateRequestResponse>
 
 export const ValidateRequestApi = {
-  ...readingApi(30_006, "ValidateRequest", ValidateRequestRequest, ValidateRequestResponse),
+  ...readingApi(30_006, "ValidateRequest", ValidateRequestRequest, ValidateRequestResponse, { goesTo: toChosenBroker }),
   reportedAs: DescribeClusterApi
 }
