@@ -4,6 +4,7 @@ import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { alterConfigs, describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toBroker } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { Effect } from "effect"
@@ -35,7 +36,7 @@ const setLevel = (value: string) =>
       const resources = [
         { resourceType: 8, resourceName: String(node), configs: [{ name: "root", configOperation: 0, value }] }
       ]
-      return client.atBroker(node, (connection) => connection.request(IncrementalAlterConfigsApi, { resources }))
+      return client.at(toBroker(node), (connection) => connection.request(IncrementalAlterConfigsApi, { resources }))
     })
   )
 
@@ -63,7 +64,9 @@ it("the trace of a creation has every step, through the controller and through t
   for (const [i, admin] of admins.entries()) {
     const topics = [{ name: `traced-${i}`, numPartitions: NODES, replicationFactor: NODES }]
     await ask(nodes.bootstrap, (client) =>
-      client.atBroker(i + 1, (connection) => connection.request(CreateTopicsApi, { topics, timeoutMs: PATIENCE_MS }))
+      client.at(toBroker(i + 1), (connection) =>
+        connection.request(CreateTopicsApi, { topics, timeoutMs: PATIENCE_MS })
+      )
     )
     const { spans } = (await admin.traces({ order: "last", api: "CreateTopics" }))[0]!
     const own = spans.flatMap(({ kind, name }) => (kind === "stage" ? [name] : []))
@@ -121,7 +124,7 @@ it("without a majority, topic creation times out but queries still succeed", asy
   await admins[0]!.createTopic({ topic: "known", partitions: 1, replicationFactor: NODES })
   await Promise.all(nodes.processes.slice(1).map((node) => node.end("SIGKILL")))
   await ask(nodes.bootstraps[0]!, (client) =>
-    client.atBroker(1, (connection) =>
+    client.at(toBroker(1), (connection) =>
       Effect.gen(function* () {
         const topics = [{ name: "late", numPartitions: 1, replicationFactor: 1 }]
         const made = yield* connection.request(CreateTopicsApi, { topics, timeoutMs: 200 })

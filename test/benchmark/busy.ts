@@ -73,8 +73,8 @@ const ask = <A, E>({ port }: Candidate, call: (client: KafkaClient) => Effect.Ef
 const readEpochs = (client: KafkaClient): Effect.Effect<Epochs, unknown> =>
   Effect.gen(function* () {
     const log = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }]
-    const quorum = yield* client.atAny((connection) => connection.request(DescribeQuorumApi, { topics: log }))
-    const { topics } = yield* client.atAny((connection) => connection.request(MetadataApi, { topics: null }))
+    const quorum = yield* client.send(DescribeQuorumApi, { topics: log })
+    const { topics } = yield* client.send(MetadataApi, { topics: null })
     const controller = quorum.topics[0]?.partitions[0]
     const epochs = topics.flatMap(({ partitions }) => partitions.map(({ leaderEpoch }) => leaderEpoch))
     if (controller?.errorCode !== 0 || epochs.includes(-1))

@@ -6,10 +6,12 @@
  *
  *   npm run bench -- moves [--rounds 50] [--record-size 1000] [--batch 100]
  */
+
 import { parseArgs } from "node:util"
 import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toController } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { AlterPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/45_AlterPartitionReassignments.ts"
@@ -53,7 +55,7 @@ const partition = (client: KafkaClient) =>
   })
 
 const move = (client: KafkaClient, replicas: ReadonlyArray<number>) =>
-  client.atController((connection) =>
+  client.at(toController(), (connection) =>
     Effect.gen(function* () {
       const topics = [{ name: TOPIC, partitions: [{ partitionIndex: 0, replicas }] }]
       const response = yield* connection.request(AlterPartitionReassignmentsApi, { timeoutMs: 10_000, topics }, 10_000)

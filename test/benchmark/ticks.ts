@@ -86,10 +86,7 @@ const segmentFolders = (): ReadonlyArray<string> =>
 const groupsLoaded = (): Promise<void> => until(async () => (await kafka(listGroups)).length === YEAR.groups)
 
 const allPartitions = (client: KafkaClient) =>
-  Effect.map(
-    client.atAny((at) => at.request(MetadataApi, { topics: null })),
-    ({ topics }) => topics.flatMap(({ partitions }) => partitions)
-  )
+  Effect.map(client.send(MetadataApi, { topics: null }), ({ topics }) => topics.flatMap(({ partitions }) => partitions))
 
 /** Writes until the flusher has released a WAL segment, which takes a checkpoint and a metadata snapshot. */
 const fillWal = Effect.fnUntraced(function* (client: KafkaClient) {

@@ -1,10 +1,12 @@
 /** The cases of `core/conditions/SettingConditions.ts`. */
+
 import { statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import type { SettingReason } from "@chronik-effect/core/conditions/SettingConditions.ts"
 import { ALLOW_PLAINTEXT } from "@chronik-effect/core/config/PeerTls.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { NAMED_RESOURCES_MAX } from "@chronik-effect/core/metadata/ConfigTarget.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
@@ -28,7 +30,7 @@ const limitNearlyFull: Case = async (site) => {
       configs
     }))
     await node.withClient((client) =>
-      Effect.orDie(client.atAny((connection) => connection.request(IncrementalAlterConfigsApi, { resources })))
+      Effect.orDie(client.at(toAny(), (connection) => connection.request(IncrementalAlterConfigsApi, { resources })))
     )
   }
   return {

@@ -2,9 +2,11 @@
  * One of three nodes is degraded by a full disk or a stalled network. The other nodes must continue unaffected and
  * buffer a bounded number of bytes for it. The node must recover by itself when the fault ends.
  */
+
 import { execFileSync, spawnSync } from "node:child_process"
 import { readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
+import { toController } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -48,7 +50,7 @@ const residentBytes = (pid: number): number =>
 /** Creates a topic with one partition led by each healthy node. The degraded node is a follower. */
 const makeTopic = ({ bootstrap }: Nodes, name: string) =>
   ask(bootstrap, (client) =>
-    client.atController((connection) => {
+    client.at(toController(), (connection) => {
       const assignments = [
         { partitionIndex: 0, brokerIds: [1, 2, 3] },
         { partitionIndex: 1, brokerIds: [2, 1, 3] }

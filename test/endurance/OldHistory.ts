@@ -8,6 +8,7 @@ import { createTopic, deleteTopic, type NewTopic } from "@chronik-effect/client/
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { toGroup, toTransaction } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
@@ -109,7 +110,7 @@ export const writeLeftovers = Effect.fnUntraced(function* (
   const partitions = range(jobs.partitions).map((partitionIndex) => ({ partitionIndex, committedOffset: 1 }))
   const topics = [{ name: "jobs", topicId: (yield* client.topic("jobs")).topicId, partitions }]
   yield* repeat(age.groups, (i) =>
-    client.atCoordinator(`job-${i}`, (at) =>
+    client.at(toGroup(`job-${i}`), (at) =>
       Effect.flatMap(at.request(OffsetCommitApi, { groupId: `job-${i}`, topics }), (response) =>
         check("OffsetCommit", response.topics[0]!.partitions[0]!.errorCode)
       )
@@ -117,10 +118,8 @@ export const writeLeftovers = Effect.fnUntraced(function* (
   )
   yield* repeat(age.transactionalIds, (i) => {
     const request = { transactionalId: `job-${i}`, transactionTimeoutMs: 60_000 }
-    return client.atCoordinator(
-      request.transactionalId,
-      (at) => Effect.flatMap(at.request(InitProducerIdApi, request), (one) => check("InitProducerId", one.errorCode)),
-      "transaction"
+    return client.at(toTransaction(request.transactionalId), (at) =>
+      Effect.flatMap(at.request(InitProducerIdApi, request), (one) => check("InitProducerId", one.errorCode))
     )
   })
 })

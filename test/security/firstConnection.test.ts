@@ -93,7 +93,7 @@ function forward(socket: net.Socket, port: number): void {
 /** Returns "ok", or the reason with which a client that waits for its broker has failed. */
 const outcomeOf = (bootstrap: string, settings: Settings): Promise<string> =>
   makeKafkaClient({ bootstrap, timeoutMs: TIMEOUT_MS, waitForBroker: true, ...settings }).pipe(
-    Effect.flatMap((client) => client.atAny(() => client.metadata([]))),
+    Effect.flatMap((client) => client.retry(() => client.metadata([]))),
     Effect.match({ onSuccess: () => "ok", onFailure: ({ reason }) => reason._tag }),
     Effect.scoped,
     Effect.runPromise

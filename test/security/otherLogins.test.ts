@@ -1,10 +1,12 @@
 /** A change of a user takes effect, or names the login that remains. */
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/50_DescribeUserScramCredentials.ts"
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { warningFile } from "@chronik-effect/core/security/PendingUser.ts"
@@ -174,7 +176,7 @@ it("only a caller that may describe the cluster learns of other logins", async (
   const login = { user: "shop", password: "leaked" }
   const request = { users: [], includeOtherLogins: true }
   const response = await makeKafkaClient({ bootstrap: node.bootstrap, login }).pipe(
-    Effect.flatMap((client) => client.atAny((at) => at.request(DescribeUserScramCredentialsApi, request))),
+    Effect.flatMap((client) => client.at(toAny(), (at) => at.request(DescribeUserScramCredentialsApi, request))),
     Effect.scoped,
     Effect.runPromise
   )

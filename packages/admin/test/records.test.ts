@@ -126,8 +126,7 @@ it("fails if the log was truncated and has grown again", { timeout: 120_000 }, a
   for (const id of [first!, second!]) await cluster.kill(id, { wait: false })
   await cluster.restart(stale!)
   const election = { electionType: 1, topicPartitions: [{ topic, partitions: [0] }], timeoutMs: 20_000 }
-  const elect = () =>
-    withClient(cluster.bootstrap, (client) => client.atController((at) => at.request(ElectLeadersApi, election)))
+  const elect = () => withClient(cluster.bootstrap, (client) => client.send(ElectLeadersApi, election))
   await expect
     .poll(elect, { timeout: 30_000 })
     .toMatchObject({ replicaElectionResults: [{ partitionResult: [{ errorCode: 0 }] }] })

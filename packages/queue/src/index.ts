@@ -247,7 +247,7 @@ export async function connectQueue<Mechanism extends string = never>(
   checkArgument("connectQueue()", "options", options, QUEUE_OPTIONS)
   const scope = Scope.makeUnsafe()
   const connected = makeKafkaClient(clientOptionsOf(options)).pipe(
-    Effect.tap((client) => client.atAny(() => client.metadata([]))),
+    Effect.tap((client) => client.retry(() => client.metadata([]))),
     Scope.provide(scope)
   )
   try {

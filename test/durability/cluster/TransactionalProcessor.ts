@@ -10,6 +10,7 @@ import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup, toTransaction } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { EndTxnApi } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
@@ -66,14 +67,12 @@ export class TransactionalProcessor {
   /** Initializes the producer id, and retries while an earlier transaction is ending. */
   get #initialize(): Effect.Effect<void, ClientError> {
     const request = { transactionalId: this.#id, transactionTimeoutMs: TRANSACTION_MS_MAX }
-    const responded = this.#client.atCoordinator(
-      this.#id,
-      // Checks the error inside the call, so that the client looks up a coordinator that has moved.
+    const responded = this.#client.at(
+      toTransaction(this.#id), // Checks the error inside the call, so that the client looks up a coordinator that has moved.
       (connection) =>
         Effect.tap(connection.request(InitProducerIdApi, request), ({ errorCode }) =>
           errorCode === ErrorCode.CONCURRENT_TRANSACTIONS ? Effect.void : must(errorCode, "InitProducerId")
-        ),
-      "transaction"
+        )
     )
     return Effect.flatMap(responded, (response) =>
       response.errorCode === ErrorCode.CONCURRENT_TRANSACTIONS
@@ -97,11 +96,8 @@ export class TransactionalProcessor {
     yield* this.enter(entries)
     yield* this.#commitPosition(next)
     const ending = { transactionalId: this.#id, ...this.#producer, committed }
-    const ended = yield* this.#client.atCoordinator(
-      this.#id,
-      (connection) =>
-        Effect.tap(connection.requestIn(EndTxnApi, END_VERSION, ending), ({ errorCode }) => must(errorCode, "EndTxn")),
-      "transaction"
+    const ended = yield* this.#client.at(toTransaction(this.#id), (connection) =>
+      Effect.tap(connection.requestIn(EndTxnApi, END_VERSION, ending), ({ errorCode }) => must(errorCode, "EndTxn"))
     )
     this.#goOnAs(ended)
     if (committed) this.position = next
@@ -143,7 +139,7 @@ export class TransactionalProcessor {
       ...this.#producer,
       topics: [{ name: input.topic, partitions }]
     }
-    return this.#client.atCoordinator(group, (connection) =>
+    return this.#client.at(toGroup(group), (connection) =>
       Effect.flatMap(connection.requestIn(TxnOffsetCommitApi, COMMIT_VERSION, request), ({ topics }) =>
         must(topics[0]!.partitions[0]!.errorCode, `TxnOffsetCommit of ${group}`)
       )

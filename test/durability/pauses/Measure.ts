@@ -1,9 +1,11 @@
 /** Measures one row: starts three nodes and the clients, injects the fault, and keeps it until the clients have resumed. */
+
 import { mkdirSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { Effect } from "effect"
 import { Nodes } from "../../support/cluster/Nodes.ts"
 import { eventually } from "../../support/Until.ts"
@@ -54,7 +56,7 @@ async function castOf(nodes: Nodes, row: Row, isVictimController: boolean): Prom
   await ask(nodes.operator, (client) =>
     Effect.gen(function* () {
       for (const name of Object.values(TOPICS)) yield* createTopic(client, { name, assignments })
-      yield* client.atCoordinator("any", () => Effect.void)
+      yield* client.at(toGroup("any"), () => Effect.void)
       yield* reassign(client, "__consumer_offsets", [0], assignments[row.hasHealthyCoordinator ? 2 : 0]!)
     })
   )

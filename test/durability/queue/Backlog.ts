@@ -11,7 +11,7 @@ import { Effect } from "effect"
 /** Returns the end offset of each partition. A missing topic has none. */
 export const endsOf = Effect.fnUntraced(function* (client: KafkaClient, topic: string) {
   if (!(yield* topicExists(client, topic))) return []
-  const { partitions } = yield* client.atAny(() => client.topic(topic))
+  const { partitions } = yield* client.retry(() => client.topic(topic))
   return yield* Effect.forEach(partitions, (_, partition) => listOffset(client, topic, partition, LATEST))
 })
 

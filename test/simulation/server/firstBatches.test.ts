@@ -3,6 +3,7 @@
  * offset commit and an abort. If a later batch overtook a rejected one, Java's producer would retry the rejected one until
  * its delivery timeout. `SEED=100 SEEDS=50` runs other seeds.
  */
+
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
@@ -10,6 +11,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { initProducerId } from "@chronik-effect/client/produce/Produce.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { AlterPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/45_AlterPartitionReassignments.ts"
@@ -159,7 +161,9 @@ it.each([
     const topics = [{ name, partitions: [{ partitionIndex: 0, replicas: [2] }] }]
     if (late === "the topic") create([2])
     else
-      scene.ask("the move", (kafka) => kafka.atAny((node) => node.request(AlterPartitionReassignmentsApi, { topics })))
+      scene.ask("the move", (kafka) =>
+        kafka.at(toAny(), (node) => node.request(AlterPartitionReassignmentsApi, { topics }))
+      )
     expect(scene.leaderOf(name, 0, 1)).toBe(2)
     expect([1, 0, 1].map(send)).toEqual([ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.NONE, ErrorCode.NONE])
   }

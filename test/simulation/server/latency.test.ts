@@ -9,6 +9,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { type Acks, makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SPARE_MS } from "@chronik-effect/core/node/Pacing.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
@@ -113,7 +114,7 @@ it("on a single node the first member of a group joins promptly, with either gro
   onCluster(1, (scene) => {
     scene.ask("the topic", create(scene))
     const join = (groupId: string) => (kafka: KafkaClient) =>
-      kafka.atCoordinator(groupId, (connection) =>
+      kafka.at(toGroup(groupId), (connection) =>
         connection.requestIn(JoinGroupApi, 3, {
           groupId,
           sessionTimeoutMs: 30_000,
@@ -129,7 +130,7 @@ it("on a single node the first member of a group joins promptly, with either gro
     expect(scene.ask("the join", join("classic"))).toMatchObject({ errorCode: ErrorCode.NONE, generationId: 1 })
     const member = { groupId: "consumer", memberId: "m", rebalanceTimeoutMs: 30_000, topicPartitions: [] }
     const { assignment } = scene.ask("the heartbeat", (kafka) =>
-      kafka.atCoordinator(member.groupId, (connection) =>
+      kafka.at(toGroup(member.groupId), (connection) =>
         connection.request(ConsumerGroupHeartbeatApi, { ...member, subscribedTopicNames: [TOPIC] })
       )
     )

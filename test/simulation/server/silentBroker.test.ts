@@ -1,4 +1,5 @@
 /** The queue's producer, share consumer and mover, and the calls of commands, while a fault lasts. No request times out. */
+
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { transferController } from "@chronik-effect/client/admin/MemberAdmin.ts"
@@ -10,6 +11,7 @@ import { ensureWaitTopic } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { type Delivery, makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
+import { toGroup, toTransaction } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { type Connect, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { Arrivals } from "@chronik-effect/queue/mover/Arrivals.ts"
 import { runMover } from "@chronik-effect/queue/mover/Mover.ts"
@@ -133,8 +135,8 @@ function prepare(scene: Scene): void {
       createTopic(kafka, { name: TOPIC, assignments: ASSIGNMENTS }),
       ensureWaitTopic(kafka, TOPIC),
       alterConfigs(kafka, { kind: "group", name: TOPIC }, earliest),
-      kafka.atCoordinator(TOPIC, Effect.succeed),
-      kafka.atCoordinator(TOPIC, Effect.succeed, "transaction")
+      kafka.at(toGroup(TOPIC), Effect.succeed),
+      kafka.at(toTransaction(TOPIC), Effect.succeed)
     ])
   )
 }

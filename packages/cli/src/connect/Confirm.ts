@@ -113,7 +113,7 @@ export const planOf = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   target: Target,
   change: NoInfer<C>
 ): Effect.fn.Return<Prepared<Result, E, C, Seen>, E | ClientError> {
-  if (target instanceof KafkaClient) yield* target.atAny(() => target.metadata([]))
+  if (target instanceof KafkaClient) yield* target.retry(() => target.metadata([]))
   return yield* prepare(kind, target, change)
 })
 

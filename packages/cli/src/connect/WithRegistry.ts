@@ -82,7 +82,7 @@ export const discoverRegistry = Effect.fnUntraced(function* (
   settings: RegistrySettings,
   timeoutMs: number
 ): Effect.fn.Return<Registry | undefined, ClientError | CliFailure> {
-  const { brokers } = yield* kafka.atAny(() => kafka.metadata([]))
+  const { brokers } = yield* kafka.retry(() => kafka.metadata([]))
   const { address } = yield* kafka.any
   const broker = brokers.find(({ host, port }) => `${host}:${port}` === address) ?? brokers[0]
   if (broker === undefined) return undefined

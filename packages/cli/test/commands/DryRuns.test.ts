@@ -116,7 +116,7 @@ const metadataEnd = (): Promise<number | undefined> =>
   Effect.gen(function* () {
     const client = yield* makeKafkaClient({ bootstrap: node.bootstrap })
     const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }]
-    const response = yield* client.atAny((connection) => connection.request(DescribeQuorumApi, { topics }))
+    const response = yield* client.send(DescribeQuorumApi, { topics })
     return response.topics[0]?.partitions[0]?.highWatermark
   }).pipe(Effect.scoped, Effect.runPromise)
 

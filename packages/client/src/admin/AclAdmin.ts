@@ -3,6 +3,7 @@
 import type { AclAsked, AclView } from "@chronik-effect/core/admin/AccessRpcs.ts"
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Destination } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeAclsApi } from "@chronik-effect/core/protocol/messages/29_DescribeAcls.ts"
 import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
 import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
@@ -78,50 +79,45 @@ interface Result {
   readonly errorMessage: string | null
 }
 
-const check = (what: string, { errorCode, errorMessage }: Result): Effect.Effect<void, ClientError> =>
-  errorCode === ErrorCode.NONE ? Effect.void : Effect.fail(brokerError(errorCode, what, errorMessage))
+function errorAmong(what: string, results: ReadonlyArray<Result>): ClientError | undefined {
+  const failed = results.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+  return failed && brokerError(failed.errorCode, what, failed.errorMessage)
+}
 
 /** Every broker has the ACLs, but only the controller is sure to have the latest change. */
 export const listAcls = (
   client: KafkaClient,
   filter: AclFilter,
-  at: "atController" | "atAny" = "atController"
+  to?: Destination
 ): Effect.Effect<ReadonlyArray<Acl>, ClientError> =>
-  client[at]((connection) =>
-    Effect.gen(function* () {
-      const response = yield* connection.request(DescribeAclsApi, filterFields(filter))
-      yield* check("Listing ACLs", response)
-      return response.resources.flatMap((resource) => resource.acls.map((acl) => aclOf(resource, acl)))
-    })
+  client.send(
+    DescribeAclsApi,
+    filterFields(filter),
+    (response) =>
+      errorAmong("Listing ACLs", [response]) ??
+      response.resources.flatMap((resource) => resource.acls.map((acl) => aclOf(resource, acl))),
+    { to }
   )
 
 /** Creates ACLs. ACLs that already exist are left unchanged. */
 export const createAcls = Effect.fn("AclAdmin.createAcls")(
-  (client: KafkaClient, acls: ReadonlyArray<Acl>): Effect.Effect<void, ClientError> =>
-    client.atController((connection) =>
-      Effect.gen(function* () {
-        const creations = acls.map(({ patternType, permission, ...acl }) => ({
-          ...acl,
-          resourcePatternType: patternType,
-          permissionType: permission
-        }))
-        const { results } = yield* connection.request(CreateAclsApi, { creations })
-        for (const result of results) yield* check("Creating an ACL", result)
-      })
-    )
+  (client: KafkaClient, acls: ReadonlyArray<Acl>): Effect.Effect<void, ClientError> => {
+    const creations = acls.map(({ patternType, permission, ...acl }) => ({
+      ...acl,
+      resourcePatternType: patternType,
+      permissionType: permission
+    }))
+    return client.send(CreateAclsApi, { creations }, ({ results }) => errorAmong("Creating an ACL", results))
+  }
 )
 
 /** Deletes the ACLs that match the filters, and returns them. */
 export const deleteAcls = Effect.fn("AclAdmin.deleteAcls")(
   (client: KafkaClient, filters: ReadonlyArray<AclFilter>): Effect.Effect<ReadonlyArray<Acl>, ClientError> =>
-    client.atController((connection) =>
-      Effect.gen(function* () {
-        const response = yield* connection.request(DeleteAclsApi, { filters: filters.map(filterFields) })
-        for (const result of response.filterResults.flatMap((one) => [one, ...one.matchingAcls]))
-          yield* check("Deleting ACLs", result)
-        return response.filterResults.flatMap(({ matchingAcls }) => matchingAcls.map((acl) => aclOf(acl, acl)))
-      })
-    )
+    client.send(DeleteAclsApi, { filters: filters.map(filterFields) }, ({ filterResults }) => {
+      const acls = filterResults.flatMap(({ matchingAcls }) => matchingAcls)
+      return errorAmong("Deleting ACLs", [...filterResults, ...acls]) ?? acls.map((acl) => aclOf(acl, acl))
+    })
 )
 
 export interface SeenOptions extends AuthorizerOptions {
@@ -132,7 +128,7 @@ export interface SeenOptions extends AuthorizerOptions {
 /** Reads the broker configs that the authorizer uses in addition to the ACLs. */
 export const authorizerOptions = (client: KafkaClient): Effect.Effect<SeenOptions, ClientError> =>
   Effect.gen(function* () {
-    const { brokers } = yield* client.atAny(() => client.metadata([]))
+    const { brokers } = yield* client.retry(() => client.metadata([]))
     const configs = yield* describeConfigs(client, { kind: "broker", name: String(brokers[0]?.nodeId ?? 0) })
     const config = (name: string) => configs.find(({ name: known }) => known === name)?.value ?? ""
     return {

@@ -8,6 +8,7 @@
 import { clientAuthOf, isOpen } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { type PlacedPartition, spread } from "@chronik-effect/core/metadata/Spread.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny, toBroker } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import {
@@ -20,7 +21,7 @@ import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_De
 import { UnregisterBrokerApi } from "@chronik-effect/core/protocol/messages/64_UnregisterBroker.ts"
 import { onCluster } from "@chronik-effect/core/security/Denial.ts"
 import * as Effect from "effect/Effect"
-import { brokerError, type ClientError } from "../connection/ClientError.ts"
+import { brokerError, type ClientError, errorIn } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import type { Place } from "../connection/Leaders.ts"
@@ -80,13 +81,13 @@ const describe = Effect.fnUntraced(function* (connection: Connection) {
 })
 
 export const fencedNodes = (client: KafkaClient): Effect.Effect<ReadonlyArray<number>, ClientError> =>
-  Effect.map(client.atAny(describe), ({ brokers }) =>
+  Effect.map(client.at(toAny(), describe), ({ brokers }) =>
     brokers.filter(({ isFenced }) => isFenced).map(({ brokerId }) => brokerId)
   )
 
 /** Returns the number of nodes, including those that are down. An old broker reports only the nodes that are up. */
 export const nodeCount = (client: KafkaClient): Effect.Effect<number, ClientError> =>
-  client.atAny((connection) =>
+  client.at(toAny(), (connection) =>
     typeof connection.versionOf(DescribeClusterApi) === "number"
       ? Effect.map(describe(connection), ({ brokers }) => brokers.length)
       : Effect.map(client.metadata([]), ({ brokers }) => brokers.length)
@@ -122,7 +123,7 @@ export const listReassignments = Effect.fnUntraced(function* (
 })
 
 export const clusterStatus = (client: KafkaClient): Effect.Effect<ClusterStatus, ClientError> =>
-  client.atAny(() =>
+  client.retry(() =>
     Effect.gen(function* () {
       // Fetch the metadata first: that call finds out which brokers are disconnected from the controller, so that
       // `client.any` avoids them.
@@ -248,30 +249,29 @@ export const listenersIn = (
  */
 export const electPreferred = Effect.fn("ClusterAdmin.electPreferred")(
   (client: KafkaClient): Effect.Effect<ReadonlyArray<Rejected>, ClientError> =>
-    client.atController((connection) =>
-      Effect.gen(function* () {
-        const request = { electionType: 0, topicPartitions: null, timeoutMs: client.timeoutMs }
-        const response = yield* connection.request(ElectLeadersApi, request, client.timeoutMs)
-        if (response.errorCode !== ErrorCode.NONE)
-          return yield* brokerError(response.errorCode, "Electing leaders", null, [onCluster("ALTER")])
-        return response.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
+    client.send(
+      ElectLeadersApi,
+      { electionType: 0, topicPartitions: null, timeoutMs: client.timeoutMs },
+      (response) =>
+        errorIn(response, "Electing leaders", [onCluster("ALTER")]) ??
+        response.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
           partitionResult
             .filter(({ errorCode }) => errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.ELECTION_NOT_NEEDED)
             .map(({ partitionId, errorCode, errorMessage }) => rejectedOf(topic, partitionId, errorCode, errorMessage))
         )
-      })
     )
 )
 
 /** Unregisters a node that will not return. Fails if the node is up or still has replicas. */
 export const unregisterNode = Effect.fn("ClusterAdmin.unregisterNode")(
   (client: KafkaClient, node: number): Effect.Effect<void, ClientError> =>
-    client.atController((connection) =>
-      Effect.gen(function* () {
-        const response = yield* connection.request(UnregisterBrokerApi, { brokerId: node }, client.timeoutMs)
-        if (response.errorCode === ErrorCode.NONE) return
-        return yield* brokerError(response.errorCode, `Unregistering node ${node}`, response.errorMessage)
-      })
+    client.send(
+      UnregisterBrokerApi,
+      { brokerId: node },
+      (response) => errorIn(response, `Unregistering node ${node}`),
+      {
+        waitMs: client.timeoutMs
+      }
     )
 )
 
@@ -351,20 +351,12 @@ const alterReassignments = (
   client: KafkaClient,
   topics: ReadonlyArray<RequestedTopic>
 ): Effect.Effect<ReadonlyArray<ReassignmentResult>, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const request = { timeoutMs: client.timeoutMs, topics }
-      const response = yield* connection.request(AlterPartitionReassignmentsApi, request, client.timeoutMs)
-      if (response.errorCode !== ErrorCode.NONE) {
-        const names = topics.map(({ name }) => name)
-        return yield* brokerError(
-          response.errorCode,
-          `Reassigning partitions of ${names.join(", ")}`,
-          response.errorMessage
-        )
-      }
-      return response.responses.flatMap(({ name, partitions }) => partitions.map((result) => ({ name, ...result })))
-    })
+  client.send(
+    AlterPartitionReassignmentsApi,
+    { timeoutMs: client.timeoutMs, topics },
+    (response) =>
+      errorIn(response, `Reassigning partitions of ${topics.map(({ name }) => name).join(", ")}`) ??
+      response.responses.flatMap(({ name, partitions }) => partitions.map((result) => ({ name, ...result })))
   )
 
 /** The result of balancing replicas. */
@@ -450,12 +442,12 @@ const byTopic = (moves: ReadonlyArray<PlacedPartition>): ReadonlyArray<Requested
 
 /** Describes the first log directory of a node. A chronik-effect node has only one. */
 export const describeLogDir = (client: KafkaClient, node: number) =>
-  client.atBroker(node, (connection) =>
-    Effect.gen(function* () {
-      const { errorCode, results } = yield* connection.request(DescribeLogDirsApi, { topics: null })
-      const [directory] = results
-      const code = errorCode || (directory?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
-      if (directory !== undefined && code === ErrorCode.NONE) return directory
-      return yield* brokerError(code, `Describing the data directory of node ${node}`, null, [onCluster("DESCRIBE")])
-    })
+  client.send(
+    DescribeLogDirsApi,
+    { topics: null },
+    (response) =>
+      errorIn(response.errorCode ? response : response.results[0], `Describing the data directory of node ${node}`, [
+        onCluster("DESCRIBE")
+      ]) ?? response.results[0]!,
+    { to: toBroker(node) }
   )

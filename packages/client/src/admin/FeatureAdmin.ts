@@ -1,9 +1,11 @@
 /** Client calls that list and change Kafka's feature flags (KIP-584). */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toController } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { UpdateFeaturesApi } from "@chronik-effect/core/protocol/messages/57_UpdateFeatures.ts"
 import * as Effect from "effect/Effect"
-import { brokerError, type ClientError } from "../connection/ClientError.ts"
+import { brokerError, type ClientError, errorIn } from "../connection/ClientError.ts"
 import { type Connection, SOFTWARE } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
@@ -27,7 +29,7 @@ const featuresAt = Effect.fnUntraced(function* (connection: Connection) {
   }))
 })
 
-export const listFeatures = (client: KafkaClient) => client.atController(featuresAt)
+export const listFeatures = (client: KafkaClient) => client.at(toController(), featuresAt)
 
 export const updateFeature = Effect.fn("FeatureAdmin.updateFeature")(
   (
@@ -36,19 +38,15 @@ export const updateFeature = Effect.fn("FeatureAdmin.updateFeature")(
     level: number,
     downgrade: boolean,
     validateOnly = false
-  ): Effect.Effect<void, ClientError> =>
-    client.atController((connection) =>
-      Effect.gen(function* () {
-        const featureUpdates = [{ feature, maxVersionLevel: level, upgradeType: downgrade ? SAFE_DOWNGRADE : UPGRADE }]
-        const request = { featureUpdates, validateOnly, timeoutMs: client.timeoutMs }
-        const { errorCode, errorMessage } = yield* connection.request(UpdateFeaturesApi, request, client.timeoutMs)
-        if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Updating ${feature}`, errorMessage)
-      })
-    )
+  ): Effect.Effect<void, ClientError> => {
+    const featureUpdates = [{ feature, maxVersionLevel: level, upgradeType: downgrade ? SAFE_DOWNGRADE : UPGRADE }]
+    const request = { featureUpdates, validateOnly, timeoutMs: client.timeoutMs }
+    return client.send(UpdateFeaturesApi, request, (response) => errorIn(response, `Updating ${feature}`))
+  }
 )
 
 /** Tells chronik-effect from Apache Kafka. */
 export const isChronik = (client: KafkaClient): Effect.Effect<boolean, ClientError> =>
-  client.atController((at) =>
+  client.at(toController(), (at) =>
     Effect.map(isOwnBroker.has(at) ? Effect.void : featuresAt(at), () => isOwnBroker.get(at)!)
   )

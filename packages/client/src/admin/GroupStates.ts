@@ -144,7 +144,7 @@ const statesByProtocol = Effect.fnUntraced(function* (
         log: logOf(group, position, logs.get(position))
       })
       if (state._tag !== "blocked" || named++ >= NAMED_MAX) return { ...position, state }
-      const open = yield* optional(openTransactions(client, topic, partition))
+      const open = yield* optional(openTransactions(client, [{ topic, partition }]))
       const producerId = open?.find(({ producer }) => producer.currentTxnStartOffset === state.offset)?.producer
         .producerId
       return { ...position, state: { ...state, ...(producerId !== undefined && { producerId }) } }

@@ -5,14 +5,13 @@
  * reassigning partition 0 of `__cluster_metadata`.
  */
 
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
 import { AlterMembershipApi } from "@chronik-effect/core/protocol/private/AlterMembership.ts"
 import { onCluster } from "@chronik-effect/core/security/Denial.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
 import * as Effect from "effect/Effect"
-import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
+import { brokerError, type ClientError, clientError, errorIn } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { type ClusterStatus, type Rejected, reassign, settledPartitions } from "./ClusterAdmin.ts"
 
@@ -27,18 +26,20 @@ export const setDesiredMembership = (
   membership: DesiredMembership,
   validateOnly = false
 ): Effect.Effect<void, ClientError> =>
-  client.changeAtAny((connection) =>
-    Effect.gen(function* () {
-      if (typeof connection.versionOf(AlterMembershipApi) !== "number")
-        return yield* clientError(
-          "unsupported",
-          "This broker is not chronik-effect. Add and remove its nodes with its own tools."
-        )
-      const request = { nodeId: node, membership, validateOnly }
-      const { errorCode, errorMessage } = yield* connection.request(AlterMembershipApi, request)
-      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Node ${node}`, errorMessage)
-    })
-  )
+  client
+    .send(AlterMembershipApi, { nodeId: node, membership, validateOnly }, (response) =>
+      errorIn(response, `Node ${node}`)
+    )
+    .pipe(
+      Effect.mapError((error) =>
+        error.reason._tag === "api-not-offered"
+          ? clientError(
+              "unsupported",
+              "This broker is not chronik-effect. Add and remove its nodes with its own tools."
+            )
+          : error
+      )
+    )
 
 const NAMED_MAX = 5
 
@@ -125,15 +126,13 @@ export interface Quorum {
   readonly observers: ReadonlyArray<number>
 }
 
-export const describeQuorum = (client: KafkaClient): Effect.Effect<Quorum, ClientError> =>
-  client.atAny((connection) =>
-    Effect.gen(function* () {
-      const topics = [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]
-      const response = yield* connection.request(DescribeQuorumApi, { topics })
-      const result = response.topics[0]?.partitions[0]
-      if (result === undefined)
-        return yield* brokerError(response.errorCode, "Describing the quorum", null, [onCluster("DESCRIBE")])
-      const nodesOf = (replicas: typeof result.currentVoters) => replicas.map(({ replicaId }) => replicaId)
-      return { leader: result.leaderId, voters: nodesOf(result.currentVoters), observers: nodesOf(result.observers) }
-    })
-  )
+export const describeQuorum = (client: KafkaClient): Effect.Effect<Quorum, ClientError> => {
+  const topics = [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]
+  return client.send(DescribeQuorumApi, { topics }, (response) => {
+    const result = response.topics[0]?.partitions[0]
+    if (result === undefined)
+      return brokerError(response.errorCode, "Describing the quorum", null, [onCluster("DESCRIBE")])
+    const nodesOf = (replicas: typeof result.currentVoters) => replicas.map(({ replicaId }) => replicaId)
+    return { leader: result.leaderId, voters: nodesOf(result.currentVoters), observers: nodesOf(result.observers) }
+  })
+}

@@ -1,6 +1,7 @@
 /** Finds out what the client may do. */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny, toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
@@ -29,22 +30,20 @@ function reportedOn(client: KafkaClient, { resourceType, name }: Need): Effect.E
   switch (resourceType) {
     case ResourceType.TOPIC: {
       const request = { topics: [{ name }], allowAutoTopicCreation: false, includeTopicAuthorizedOperations: true }
-      return Effect.map(
-        client.atAny((connection) => connection.request(MetadataApi, request)),
-        ({ topics: [topic] }) => grantedIn(topic?.errorCode, topic?.topicAuthorizedOperations)
+      return client.send(MetadataApi, request, ({ topics: [topic] }) =>
+        grantedIn(topic?.errorCode, topic?.topicAuthorizedOperations)
       )
     }
     case ResourceType.GROUP: {
       const request = { groups: [name], includeAuthorizedOperations: true }
       return Effect.map(
-        client.atCoordinator(name, (to) => to.requestIn(DescribeGroupsApi, DESCRIBE_GROUPS_VERSION, request)),
+        client.at(toGroup(name), (to) => to.requestIn(DescribeGroupsApi, DESCRIBE_GROUPS_VERSION, request)),
         ({ groups: [group] }) => grantedIn(group?.errorCode, group?.authorizedOperations)
       )
     }
     case ResourceType.CLUSTER:
-      return Effect.map(
-        client.atAny((to) => to.request(DescribeClusterApi, { includeClusterAuthorizedOperations: true })),
-        (cluster) => grantedIn(cluster.errorCode, cluster.clusterAuthorizedOperations)
+      return client.send(DescribeClusterApi, { includeClusterAuthorizedOperations: true }, (cluster) =>
+        grantedIn(cluster.errorCode, cluster.clusterAuthorizedOperations)
       )
     default:
       return Effect.succeed("unknown")
@@ -63,7 +62,7 @@ export const permissionOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   need: Need
 ): Effect.fn.Return<Answer, ClientError> {
-  const answer = yield* client.atAny((connection) => askQuietly(connection, need))
+  const answer = yield* client.at(toAny(), (connection) => askQuietly(connection, need))
   if (answer !== undefined) return answer
   const granted = yield* ifAllowed(reportedOn(client, need), "hidden" as const)
   if (typeof granted === "number") return (granted & operationBits([need.operation])) !== 0
@@ -104,7 +103,7 @@ export const lacksAt = (connection: Connection, need: Need): Effect.Effect<boole
 
 /** Like `lacksAt`, at any node. */
 export const isKnownToLack = (client: KafkaClient, need: Need): Effect.Effect<boolean, ClientError> =>
-  client.atAny((connection) => lacksAt(connection, need))
+  client.at(toAny(), (connection) => lacksAt(connection, need))
 
 /**
  * Runs an optional call, or returns `fallback` if the client lacks the permission. The audit log gets no denial, except

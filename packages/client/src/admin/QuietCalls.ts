@@ -1,6 +1,7 @@
 /** Lets optional work report a missing permission without attempting the request, which the audit log would show. */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { DescribePermissionApi } from "@chronik-effect/core/protocol/private/DescribePermission.ts"
 import { Operation, operationBits } from "@chronik-effect/core/security/Acl.ts"
@@ -35,13 +36,14 @@ export const topicUnlessHidden = Effect.fnUntraced(function* (
   client: KafkaClient,
   name: string
 ): Effect.fn.Return<TopicMetadata | undefined, ClientError> {
-  const { topics } = yield* askingFirst(client.atAny(() => client.metadata([name])))
+  const { topics } = yield* askingFirst(client.retry(() => client.metadata([name])))
   return topics.find(({ errorCode }) => errorCode !== ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 })
 
 /** Returns the listed topics whose configs the client is known to be denied, with one request for all of them. */
 export const topicsWithClosedConfigs = (client: KafkaClient): Effect.Effect<ReadonlySet<string>, ClientError> =>
-  client.atAny(
+  client.at(
+    toAny(),
     Effect.fnUntraced(function* (at) {
       if (!tellsPermissions(at)) return new Set<string>()
       const { topics } = yield* at.request(MetadataApi, { topics: null, includeTopicAuthorizedOperations: true })

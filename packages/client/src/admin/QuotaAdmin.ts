@@ -7,7 +7,6 @@ import {
   type QuotaEntityType,
   sortedEntity
 } from "@chronik-effect/core/metadata/ClientQuotas.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeClientQuotasApi } from "@chronik-effect/core/protocol/messages/48_DescribeClientQuotas.ts"
 import {
   AlterClientQuotasApi,
@@ -15,7 +14,7 @@ import {
 } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
 import { onCluster } from "@chronik-effect/core/security/Denial.ts"
 import * as Effect from "effect/Effect"
-import { brokerError, type ClientError } from "../connection/ClientError.ts"
+import { type ClientError, errorIn } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 /** An address matches any name, because it may be stored in another spelling. */
@@ -27,15 +26,10 @@ const componentOf = ([entityType, name]: QuotaEntity[number]) => {
 
 /** With `like`, it leaves out quotas that cannot be that entity's, so that a node with too many can still be cleaned up. */
 export const listQuotas = (client: KafkaClient, like: QuotaEntity = []) =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const filter = { components: like.map(componentOf), strict: false }
-      const response = yield* connection.request(DescribeClientQuotasApi, filter)
-      if (response.errorCode === ErrorCode.NONE) return response.entries ?? []
-      return yield* brokerError(response.errorCode, "Listing quotas", response.errorMessage, [
-        onCluster("DESCRIBE_CONFIGS")
-      ])
-    })
+  client.send(
+    DescribeClientQuotasApi,
+    { components: like.map(componentOf), strict: false },
+    (response) => errorIn(response, "Listing quotas", [onCluster("DESCRIBE_CONFIGS")]) ?? response.entries ?? []
   )
 
 /** Like `listQuotas`, but sorted, and in the form of the metadata. */
@@ -58,12 +52,7 @@ export const alterQuotas = Effect.fn("QuotaAdmin.alterQuotas")(
     entry: AlterClientQuotasRequest["entries"][number],
     validateOnly = false
   ): Effect.Effect<void, ClientError> =>
-    client.atController((connection) =>
-      Effect.gen(function* () {
-        const [result] = (yield* connection.request(AlterClientQuotasApi, { entries: [entry], validateOnly })).entries
-        const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-        if (code !== ErrorCode.NONE)
-          return yield* brokerError(code, "Changing quotas", result?.errorMessage, [onCluster("ALTER_CONFIGS")])
-      })
+    client.send(AlterClientQuotasApi, { entries: [entry], validateOnly }, ({ entries }) =>
+      errorIn(entries[0], "Changing quotas", [onCluster("ALTER_CONFIGS")])
     )
 )

@@ -1,5 +1,7 @@
 /** Finds out the replication factors of topics, by the rule of `core/metadata/ReplicationFactor`. */
+
 import { factorOfCounts } from "@chronik-effect/core/metadata/ReplicationFactor.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import type { ClientError } from "../connection/ClientError.ts"
@@ -19,7 +21,7 @@ const hasCounts = ({ replicaCounts, partitions }: TopicMetadata): boolean => rep
 /** Returns null if the broker does not tell this client. Only Kafka's controller knows, and it may be down. */
 const visibleMoves = (client: KafkaClient): Effect.Effect<ClusterStatus["moves"], ClientError> =>
   ifOffered(isPermitted(client, Operation.DESCRIBE)).pipe(
-    Effect.flatMap((mayList) => (mayList === false ? Effect.succeed(null) : client.atAny(listReassignments))),
+    Effect.flatMap((mayList) => (mayList === false ? Effect.succeed(null) : client.at(toAny(), listReassignments))),
     Effect.timeoutOrElse({ duration: client.timeoutMs / 4, orElse: () => Effect.succeed(null) })
   )
 

@@ -47,9 +47,10 @@ export const shareOffsets = (
   client: KafkaClient,
   groupId: string
 ): Effect.Effect<ReadonlyArray<ShareOffset>, ClientError> =>
-  client.atCoordinator(groupId, (connection) =>
-    Effect.gen(function* () {
-      const response = yield* connection.request(DescribeShareGroupOffsetsApi, { groups: [{ groupId, topics: null }] })
+  client.send(
+    DescribeShareGroupOffsetsApi,
+    { groups: [{ groupId, topics: null }] },
+    Effect.fnUntraced(function* (response) {
       if (response.groups[0]?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return []
       const offsets: Array<ShareOffset> = []
       for (const { topicName: topic, partitions } of (yield* checked(`Group ${groupId}`, response.groups[0])).topics) {
@@ -68,14 +69,15 @@ export const setShareOffsets = (
   client: KafkaClient,
   groupId: string,
   offsets: ReadonlyArray<StartOffset>
-): Effect.Effect<void, ClientError> =>
-  client.atCoordinator(groupId, (connection) =>
-    Effect.gen(function* () {
-      const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topicName, partitions]) => ({
-        topicName,
-        partitions: partitions.map(({ partition, offset }) => ({ partitionIndex: partition, startOffset: offset }))
-      }))
-      const response = yield* connection.request(AlterShareGroupOffsetsApi, { groupId, topics })
+): Effect.Effect<void, ClientError> => {
+  const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topicName, partitions]) => ({
+    topicName,
+    partitions: partitions.map(({ partition, offset }) => ({ partitionIndex: partition, startOffset: offset }))
+  }))
+  return client.send(
+    AlterShareGroupOffsetsApi,
+    { groupId, topics },
+    Effect.fnUntraced(function* (response) {
       for (const { topicName, partitions } of (yield* checked(`Group ${groupId}`, response)).responses) {
         for (const one of partitions) {
           yield* checked(`Setting the start offset of ${topicName}-${one.partitionIndex} for ${groupId}`, one)
@@ -83,6 +85,7 @@ export const setShareOffsets = (
       }
     })
   )
+}
 
 /** Deletes an empty group's state for all partitions of a topic. */
 export const deleteShareOffsets = (
@@ -90,9 +93,10 @@ export const deleteShareOffsets = (
   groupId: string,
   topicName: string
 ): Effect.Effect<void, ClientError> =>
-  client.atCoordinator(groupId, (connection) =>
-    Effect.gen(function* () {
-      const response = yield* connection.request(DeleteShareGroupOffsetsApi, { groupId, topics: [{ topicName }] })
+  client.send(
+    DeleteShareGroupOffsetsApi,
+    { groupId, topics: [{ topicName }] },
+    Effect.fnUntraced(function* (response) {
       const [topic] = (yield* checked(`Group ${groupId}`, response)).responses
       // The group has no state for the topic, so there is nothing to delete.
       if (topic?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return

@@ -20,12 +20,17 @@ import {
 import { onCluster, onTopic, onTransaction } from "@chronik-effect/core/security/Denial.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Effect } from "effect"
-import { brokerError, type ClientError } from "../connection/ClientError.ts"
+import { brokerError, type ClientError, errorIn } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { atEveryLeader, type LeaderCall, type Place } from "../connection/Leaders.ts"
+import { byPartition } from "./ClusterAdmin.ts"
 import { unlessMoved } from "./Coordinators.ts"
 
 export type ListedTransaction = ListTransactionsResponse["transactionStates"][number]
 export type DescribedTransaction = DescribeTransactionsResponse["transactionStates"][number]
+
+/** Bounds how long one request occupies a broker. */
+const PARTITIONS_PER_REQUEST = 1_000
 
 /** An open transaction as its partition knows it. */
 export interface OpenTransaction {
@@ -59,54 +64,53 @@ export const describeTransaction = (
   client: KafkaClient,
   transactionalId: string
 ): Effect.Effect<DescribedTransaction, ClientError> =>
-  client.atCoordinator(
-    transactionalId,
-    (connection) =>
-      Effect.flatMap(
-        connection.request(DescribeTransactionsApi, { transactionalIds: [transactionalId] }),
-        ({ transactionStates }) => {
-          const [found] = transactionStates
-          const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-          return found === undefined || code !== ErrorCode.NONE
-            ? Effect.fail(
-                brokerError(code, `Describing transaction ${transactionalId}`, null, [
-                  onTransaction("DESCRIBE", transactionalId)
-                ])
-              )
-            : Effect.succeed(found)
-        }
-      ),
-    "transaction"
+  client.send(
+    DescribeTransactionsApi,
+    { transactionalIds: [transactionalId] },
+    ({ transactionStates: [found] }) =>
+      errorIn(found, `Describing transaction ${transactionalId}`, [onTransaction("DESCRIBE", transactionalId)]) ??
+      found!
   )
 
-/** Returns the producers that a partition remembers. */
+type Producers = ReadonlyArray<OpenTransaction["producer"]>
+
+/** Asks one leader for the producers that its partitions remember. */
+const producersAt: LeaderCall<Producers> = (connection, led) => {
+  const topics = Array.from(
+    Map.groupBy(led, ({ topic }) => topic),
+    ([name, places]) => ({ name, partitionIndexes: places.map(({ partition }) => partition) })
+  )
+  return Effect.map(connection.request(DescribeProducersApi, { topics }), (response) => {
+    const resultOf = byPartition(
+      response.topics.flatMap(({ name: topic, partitions }) =>
+        partitions.map((one) => ({ ...one, topic, partition: one.partitionIndex }))
+      )
+    )
+    return led.map(({ topic, partition }) => {
+      const found = resultOf({ topic, partition })
+      const what = `Describing the producers of ${topic}-${partition}`
+      return errorIn(found, what, [onTopic("READ", topic)]) ?? found!.activeProducers
+    })
+  })
+}
+
+/** Returns the producers that each partition remembers. */
 export const describeProducers = (
   client: KafkaClient,
-  topic: string,
-  partition: number
-): Effect.Effect<ReadonlyArray<OpenTransaction["producer"]>, ClientError> =>
-  client.atLeader(topic, partition, (connection) =>
-    Effect.gen(function* () {
-      const request = { topics: [{ name: topic, partitionIndexes: [partition] }] }
-      const found = (yield* connection.request(DescribeProducersApi, request)).topics[0]?.partitions[0]
-      const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (found !== undefined && code === ErrorCode.NONE) return found.activeProducers
-      return yield* brokerError(code, `Describing the producers of ${topic}-${partition}`, found?.errorMessage, [
-        onTopic("READ", topic)
-      ])
-    })
-  )
+  places: ReadonlyArray<Place>
+): Effect.Effect<ReadonlyArray<Producers>, ClientError> =>
+  places.length === 0
+    ? Effect.succeed([])
+    : atEveryLeader(client, places, { call: producersAt, partitionsMax: PARTITIONS_PER_REQUEST })
 
-/** Returns the open transactions of one partition. */
 export const openTransactions = (
   client: KafkaClient,
-  topic: string,
-  partition: number
+  places: ReadonlyArray<Place>
 ): Effect.Effect<ReadonlyArray<OpenTransaction>, ClientError> =>
-  Effect.map(describeProducers(client, topic, partition), (producers) =>
-    producers
-      .filter(({ currentTxnStartOffset }) => currentTxnStartOffset >= 0)
-      .map((producer) => ({ topic, partition, producer }))
+  Effect.map(describeProducers(client, places), (all) =>
+    places.flatMap(({ topic, partition }, at) =>
+      all[at]!.flatMap((producer) => (producer.currentTxnStartOffset < 0 ? [] : { topic, partition, producer }))
+    )
   )
 
 /**
@@ -139,20 +143,17 @@ export const findHanging = Effect.fnUntraced(function* (
   includes: (topic: string) => boolean = () => true
 ) {
   const beforeMs = (yield* Clock.currentTimeMillis) - olderThanMs
-  const old: Array<OpenTransaction> = []
-  for (const { name, partitions } of (yield* client.metadata(null)).topics) {
-    if (!includes(name!)) continue
-    for (const { partitionIndex } of partitions) {
-      const open = yield* openTransactions(client, name!, partitionIndex)
-      old.push(...open.filter(({ producer }) => producer.lastTimestamp <= beforeMs))
-    }
-  }
-  // A transaction may have ended before its coordinator was asked.
-  return yield* Effect.filter(yield* hangingAmong(client, old), ({ topic, partition, producer }) =>
-    Effect.map(openTransactions(client, topic, partition), (open) =>
-      open.some((one) => one.producer.currentTxnStartOffset === producer.currentTxnStartOffset)
-    )
+  const places = (yield* client.metadata(null)).topics.flatMap(({ name, partitions }) =>
+    includes(name!) ? partitions.map(({ partitionIndex }) => ({ topic: name!, partition: partitionIndex })) : []
   )
+  const old = (yield* openTransactions(client, places)).filter(({ producer }) => producer.lastTimestamp <= beforeMs)
+  const hanging = yield* hangingAmong(client, old)
+  // A transaction may have ended before its coordinator was asked.
+  const nameOf = ({ topic, partition, producer }: OpenTransaction): string =>
+    `${topic} ${partition} ${producer.currentTxnStartOffset}`
+  const distinct = new Map(hanging.map(({ topic, partition }) => [`${topic} ${partition}`, { topic, partition }]))
+  const stillOpen = new Set((yield* openTransactions(client, [...distinct.values()])).map(nameOf))
+  return hanging.filter((one) => stillOpen.has(nameOf(one)))
 })
 
 /** Aborts a transaction in this partition, as its coordinator would. */

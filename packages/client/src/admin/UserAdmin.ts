@@ -12,7 +12,7 @@ import type { NodeLogin } from "@chronik-effect/core/security/LoginReasons.ts"
 import { digestOf, newSalt, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { deriveKey } from "@chronik-effect/platform/crypto/Secret.ts"
 import * as Effect from "effect/Effect"
-import { brokerError, type ClientError } from "../connection/ClientError.ts"
+import { brokerError, type ClientError, errorIn } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { fencedNodes } from "./ClusterAdmin.ts"
 
@@ -40,20 +40,16 @@ const nameOf = (number: number): string =>
 
 /** Returns all users, sorted by name. */
 export const listUsers = (client: KafkaClient): Effect.Effect<ReadonlyArray<KnownUser>, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      // Null also means all users, but Apache Kafka then never responds to a client that lacks the permission.
-      const response = yield* connection.request(DescribeUserScramCredentialsApi, { users: [] })
-      if (response.errorCode !== ErrorCode.NONE) {
-        return yield* brokerError(response.errorCode, "Listing users", response.errorMessage, [onCluster("DESCRIBE")])
-      }
-      const users = response.results.map(({ user, credentialInfos }) => ({
-        name: user,
-        credentials: credentialInfos.map(({ mechanism, iterations }) => ({ mechanism: nameOf(mechanism), iterations }))
-      }))
-      return users.sort((a, b) => (a.name < b.name ? -1 : 1))
-    })
-  )
+  // Null also means all users, but Apache Kafka then never responds to a client that lacks the permission.
+  client.send(DescribeUserScramCredentialsApi, { users: [] }, (response) => {
+    const users = response.results.map(({ user, credentialInfos }) => ({
+      name: user,
+      credentials: credentialInfos.map(({ mechanism, iterations }) => ({ mechanism: nameOf(mechanism), iterations }))
+    }))
+    return (
+      errorIn(response, "Listing users", [onCluster("DESCRIBE")]) ?? users.sort((a, b) => (a.name < b.name ? -1 : 1))
+    )
+  })
 
 export interface OtherLogins {
   readonly logins: ReadonlyArray<NodeLogin>
@@ -138,11 +134,6 @@ type Changes = Partially<AlterUserScramCredentialsRequest>
 
 /** Sends one change. Kafka accepts only one credential per user in a request. */
 const alter = (client: KafkaClient, what: string, changes: Changes): Effect.Effect<void, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const response = yield* connection.request(AlterUserScramCredentialsApi, changes)
-      const rejected = response.results.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
-      if (rejected !== undefined)
-        return yield* brokerError(rejected.errorCode, what, rejected.errorMessage, [onCluster("ALTER")])
-    })
+  client.send(AlterUserScramCredentialsApi, changes, ({ results }) =>
+    results.map((result) => errorIn(result, what, [onCluster("ALTER")])).find((error) => error !== undefined)
   )

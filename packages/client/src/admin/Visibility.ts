@@ -6,6 +6,7 @@
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
@@ -105,7 +106,7 @@ export const visibilityOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   list: List
 ): Effect.fn.Return<Visibility, ClientError> {
-  const report = yield* client.atAny((at) => reportAt(at, list))
+  const report = yield* client.at(toAny(), (at) => reportAt(at, list))
   const reported = byReport(list, report)
   if (reported !== "depends-on-acls") return reported
   const acls = yield* orRefusal(listAcls(client, { ...EVERY_ACL, resourceType: RESOURCE_TYPE_OF[list] }))
@@ -116,7 +117,7 @@ export const visibilityOf = Effect.fnUntraced(function* (
     principal && principalText(principal) === client.principal && lacks(report, Operation.CLUSTER_ACTION)
   const hides = yield* isOrdinary
     ? byAcls(list, principal, acls)
-    : ifOffered(client.atAny((at) => byAsking(at, list, acls)))
+    : ifOffered(client.at(toAny(), (at) => byAsking(at, list, acls)))
   if (hides === undefined) return "unknown"
   return hides ? "filtered" : "whole"
 })

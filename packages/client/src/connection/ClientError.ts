@@ -195,6 +195,16 @@ export const brokerError = (
   return withLacks(error, undefined, needs.filter((need) => need.resourceType === deniedTypeOf(code)).map(lackOf))
 }
 
+/** Returns the error that a response, or a part of one, reports. A missing part is an error too. */
+export const errorIn = (
+  result: { readonly errorCode: number; readonly errorMessage?: string | null } | undefined,
+  what: string,
+  needs?: ReadonlyArray<Need>
+): ClientError | undefined =>
+  result?.errorCode === ErrorCode.NONE
+    ? undefined
+    : brokerError(result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, what, result?.errorMessage, needs)
+
 /** Returns the error of a request that lacks a permission on a topic, a group, a transactional id or the cluster. */
 export const denialOf = (need: Need, what: string): ClientError =>
   brokerError([...DENIED_TYPES].find(([, type]) => type === need.resourceType)![0], what, null, [need])

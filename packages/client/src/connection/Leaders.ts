@@ -79,6 +79,20 @@ export const atLeadersIn = Effect.fnUntraced(function* <A>(
   return results
 })
 
+/**
+ * Runs a call on a connection of its own to a leader, for a session that outlasts requests. If that broker is silent,
+ * the call's requests fail once all `places` have other leaders.
+ */
+export const atLeaderAlone = <A>(
+  client: KafkaClient,
+  leader: BrokerAddress,
+  places: () => ReadonlyArray<Place>,
+  call: (connection: Connection) => Effect.Effect<A, ClientError>
+): Effect.Effect<A, ClientError> =>
+  Effect.scoped(
+    inRole({ _tag: "Leader", address: keyOf(leader), places }, Effect.flatMap(client.dedicated(leader), call))
+  )
+
 /** Reads again the places whose results `isWanted` selects, and returns all results. */
 export const readAgain = Effect.fnUntraced(function* <A, E>(
   places: ReadonlyArray<Place>,

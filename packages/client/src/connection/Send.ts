@@ -1,6 +1,5 @@
 /** The parts of `KafkaClient.send` that do not depend on the client's state. */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Destination } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
@@ -55,12 +54,3 @@ export const exchange = <Req, Res>(
 /** A `ClientError` is also an effect, which fails. */
 export const resultOf = <Result>(result: Result): Effect.Effect<Read<Result>, ClientError> =>
   (Effect.isEffect(result) ? result : Effect.succeed(result)) as Effect.Effect<Read<Result>, ClientError>
-
-/** Whether any part of a response says that the broker is not the coordinator. */
-export function isMisdirected(part: unknown): boolean {
-  if (typeof part !== "object" || part === null || ArrayBuffer.isView(part)) return false
-  const { errorCode, partitionErrorCode } = part as Record<string, unknown>
-  const code = errorCode ?? partitionErrorCode
-  if (code === ErrorCode.NOT_COORDINATOR || code === ErrorCode.COORDINATOR_NOT_AVAILABLE) return true
-  return Object.values(part).some(isMisdirected)
-}

@@ -11,6 +11,7 @@ import { type Condition, conditionOf } from "@chronik-effect/core/conditions/Con
 import type { NodeRelease, UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type DiskUse, HEALTH_KEY, type HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import { toBroker } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import * as Effect from "effect/Effect"
@@ -98,7 +99,7 @@ const itemsOfAny = Effect.fnUntraced(function* (client: KafkaClient) {
   if (!(yield* mayDescribeConfigs(client))) return []
   const node = yield* client.anyNodeId()
   const items: ReadonlyArray<HealthItem> = yield* ifAllowed(
-    client.atBroker(node, (connection) => readItems(connection, node)),
+    client.at(toBroker(node), (connection) => readItems(connection, node)),
     []
   )
   return items

@@ -2,6 +2,7 @@
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { type Acl, EVERY_ACL, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { onCluster } from "@chronik-effect/core/security/Denial.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
@@ -65,7 +66,7 @@ const check = Effect.fnUntraced(function* (
   added: ReadonlyArray<Acl>
 ): Effect.fn.Return<ReadonlyArray<Finding>, ClientError> {
   const filter = { ...EVERY_ACL, resourceType: ResourceType.TOPIC }
-  const acls = yield* ifPermitted(client, onCluster("DESCRIBE"), listAcls(client, filter, "atAny"), undefined)
+  const acls = yield* ifPermitted(client, onCluster("DESCRIBE"), listAcls(client, filter, toAny()), undefined)
   if (acls?.length === 0 && added.length === 0) return []
   const options =
     acls && (yield* ifPermitted(client, onCluster("DESCRIBE_CONFIGS"), authorizerOptions(client), undefined))

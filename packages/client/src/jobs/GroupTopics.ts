@@ -2,6 +2,7 @@
 
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { onGroup, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import * as Effect from "effect/Effect"
 import { askingFirst } from "../admin/AskingFirst.ts"
@@ -141,7 +142,7 @@ const lookAtWaiting = Effect.fnUntraced(function* (client: KafkaClient, topic: s
   const whole = yield* rangesOf(client, topic, READ_UNCOMMITTED)
   const undecided = jobs.reduce((sum, { partition, end }) => sum + Math.max(0, (whole[partition]?.end ?? 0) - end), 0)
   const topics = [{ name: topic, partitionIndexes: jobs.map(({ partition }) => partition) }]
-  const later = yield* client.atCoordinator(topic, (connection) => groupOffsetsAt(connection, topic, true, topics))
+  const later = yield* client.at(toGroup(topic), (connection) => groupOffsetsAt(connection, topic, true, topics))
   const isMoving = later.some(
     ({ partition, offset, metadata }) =>
       metadata !== "" || offset !== moved.find((one) => one.partition === partition)?.offset

@@ -79,7 +79,7 @@ const isMissing = ({ code }: ClientError): boolean => code === ErrorCode.UNKNOWN
 /** Returns false if the topic takes no jobs from this client now: it is missing, hidden or being imported. */
 export const keepUnfinished = Effect.fnUntraced(
   function* (client: KafkaClient, { name, jobTopic, isOperators }: KeptTopic): Effect.fn.Return<boolean, ClientError> {
-    const [found] = (yield* client.atAny(() => client.metadata([name], false, true))).topics
+    const [found] = (yield* client.retry(() => client.metadata([name], false, true))).topics
     if (found?.hasJobRetention || !(yield* isChronik(client))) return true
     if (jobTopic !== undefined && (yield* letsJobsExpire(client, jobTopic))) return true
     if (!(yield* mayDescribeConfigs(client, name))) {

@@ -47,7 +47,7 @@ export const configsOf = (client: KafkaClient, topic: string): Effect.Effect<Con
   )
 
 export const topicExists = (client: KafkaClient, topic: string): Effect.Effect<boolean, ClientError> =>
-  client.atAny(() =>
+  client.retry(() =>
     Effect.catchIf(
       Effect.as(client.placement(topic, true), true),
       (error: ClientError) => error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -61,10 +61,10 @@ export const requireAccess = (
   name: string,
   ...operations: Array<keyof typeof OPERATIONS>
 ): Effect.Effect<void, ClientError> =>
-  client.atAny(
-    Effect.fnUntraced(function* (connection) {
-      const request = { topics: [{ name }], allowAutoTopicCreation: false, includeTopicAuthorizedOperations: true }
-      const [topic] = (yield* connection.request(MetadataApi, request)).topics
+  client.send(
+    MetadataApi,
+    { topics: [{ name }], allowAutoTopicCreation: false, includeTopicAuthorizedOperations: true },
+    Effect.fnUntraced(function* ({ topics: [topic] }) {
       if (topic?.errorCode !== ErrorCode.NONE)
         return yield* brokerError(
           topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -186,7 +186,7 @@ const createMissing = Effect.fnUntraced(function* (
   topic: NewTopic,
   needs: Needs = keepsCopies
 ): Effect.fn.Return<boolean, ClientError> {
-  const factor = yield* replicationFactorOf(client, yield* client.atAny(() => client.placement(model, true)))
+  const factor = yield* replicationFactorOf(client, yield* client.retry(() => client.placement(model, true)))
   const ofModel = yield* configsOf(client, model)
   // A check counts toward the user's quota like a creation, so its result serves every attempt.
   const usual = yield* Effect.cached(byDefault(client, topic))
@@ -260,7 +260,7 @@ export const ensureWaitTopic = Effect.fnUntraced(function* (
       ...(model.get(SIZE) ? { [SIZE]: model.get(SIZE)! } : {})
     })
   ])
-  if ((yield* client.atAny(() => client.placement(name))).partitions.length < STAY_MS.length)
+  if ((yield* client.retry(() => client.placement(name))).partitions.length < STAY_MS.length)
     yield* clientError(
       "unsupported",
       `Topic ${name} needs ${STAY_MS.length} partitions. Delete it, and the queue creates it again.`

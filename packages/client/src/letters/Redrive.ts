@@ -124,7 +124,7 @@ const lettersOf = Effect.fnUntraced(function* (
     const message = `Group ${name} has no dead-letter topic. If only its workers know that topic, specify it.`
     return yield* notFound(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message)
   }
-  const { topicId } = yield* client.atAny(() => client.placement(topic))
+  const { topicId } = yield* client.retry(() => client.placement(topic))
   const all = (yield* rangesOf(client, topic)).map((range) => {
     const end = endOffsets ? Math.min(range.end, endOffsets[range.partition] ?? 0) : range.end
     return { ...range, end: Math.max(range.from, end) }

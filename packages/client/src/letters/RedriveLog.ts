@@ -28,7 +28,7 @@ export const loadMarks = Effect.fnUntraced(function* (
   group: string,
   topic: string
 ): Effect.fn.Return<Marks, ClientError> {
-  const { topicId } = yield* client.atAny(() => client.placement(topic, true))
+  const { topicId } = yield* client.retry(() => client.placement(topic, true))
   const all = yield* readRedriveLog(client, redriveLogOf(group))
   const marks = all.get(topicId) ?? new Marks(topicId)
   const others = [...all.values()].filter((one) => one !== marks)

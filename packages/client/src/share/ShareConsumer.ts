@@ -203,11 +203,11 @@ class Consumer implements ShareConsumer, SessionOwner {
     if (this.#isDoubted) client.askAnother()
     this.#needsMetadata = false
     this.#isDoubted = false
-    if (!isCached) yield* client.atAny(() => client.metadata([...this.topics]))
+    if (!isCached) yield* client.retry(() => client.metadata([...this.topics]))
     for (const topic of this.topics) {
       const isGone = ({ code }: ClientError): boolean =>
         topic !== this.topic && code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-      const placement = yield* client.atAny(() =>
+      const placement = yield* client.retry(() =>
         Effect.catchIf(client.placement(topic), isGone, () => Effect.undefined)
       )
       if (placement === undefined) continue

@@ -1,20 +1,20 @@
 /** Membership in a share group. An assignment takes effect at once, and losing it does not end any lock. */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { onGroup } from "@chronik-effect/core/security/Denial.ts"
 import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
 import * as Effect from "effect/Effect"
-import * as Exit from "effect/Exit"
 import * as Latch from "effect/Latch"
-import * as Scope from "effect/Scope"
+import type * as Scope from "effect/Scope"
 import { listFeatures } from "../admin/FeatureAdmin.ts"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { atOwnConnection } from "../connection/OwnConnection.ts"
 import { backoffMs } from "../connection/Retry.ts"
-import { inRole } from "../connection/Silence.ts"
 import { recover, type SessionOwner } from "./ShareSession.ts"
 
 const LEAVE_EPOCH = -1
@@ -23,7 +23,7 @@ export const CLOSE_MS_MAX = 2_000
 
 /** Returns the cluster's `share.version`. Fails if the cluster lacks what the share consumer needs. */
 export const shareVersionOf = Effect.fnUntraced(function* (client: KafkaClient): Effect.fn.Return<number, ClientError> {
-  const { address, offered } = yield* client.atAny(Effect.succeed)
+  const { address, offered } = yield* client.at(toAny(), Effect.succeed)
   if ((offered.get(ShareFetchApi.key)?.maxVersion ?? 0) < 2) {
     return yield* clientError(
       "unsupported",
@@ -36,41 +36,6 @@ export const shareVersionOf = Effect.fnUntraced(function* (client: KafkaClient):
   return yield* clientError(
     "unsupported",
     "Share groups are disabled, because the feature share.version is 0. Upgrade all brokers, and enable the feature."
-  )
-})
-
-/** Returns a call that keeps a connection to the group's coordinator, and looks for another only after an error. */
-const atOwnConnection = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  group: string,
-  call: (connection: Connection) => Effect.Effect<void, ClientError>
-): Effect.fn.Return<Effect.Effect<void, ClientError>, never, Scope.Scope> {
-  let scope = Scope.makeUnsafe()
-  let own: Connection | undefined
-  yield* Effect.addFinalizer((exit) => Scope.close(scope, exit))
-  const afterLookup = client.atCoordinator(
-    group,
-    Effect.fnUntraced(function* ({ address }) {
-      if (own?.isOpen !== true || own.address !== address) {
-        yield* Scope.close(scope, Exit.void)
-        scope = Scope.makeUnsafe()
-        const colon = address.lastIndexOf(":")
-        own = yield* Scope.provide(
-          client.dedicated({ host: address.slice(0, colon), port: Number(address.slice(colon + 1)) }),
-          scope
-        )
-      }
-      yield* call(own)
-    })
-  )
-  return Effect.suspend(() =>
-    own?.isOpen === true
-      ? Effect.catchIf(
-          inRole({ _tag: "Coordinator", address: own.address, key: group, of: "group" }, call(own)),
-          ({ retriable }) => retriable,
-          () => afterLookup
-        )
-      : afterLookup
   )
 })
 

@@ -15,11 +15,12 @@ import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
-import { type BrokerAddress, keyOf } from "../connection/ClientOptions.ts"
+import type { BrokerAddress } from "../connection/ClientOptions.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { atLeaderAlone } from "../connection/Leaders.ts"
 import { backoffMs } from "../connection/Retry.ts"
-import { inRole, type Role, SILENT_MS } from "../connection/Silence.ts"
+import { SILENT_MS } from "../connection/Silence.ts"
 import { type AppendWatch, watchAppends } from "./AppendWatch.ts"
 import { type Acquired, type Demand, type Fetcher, type Reservation, SHORT_WAIT_MS } from "./Demand.ts"
 import { type Acknowledgement, batchesOf, type Delivery, Locks } from "./Locks.ts"
@@ -180,12 +181,9 @@ export class ShareSession implements Fetcher {
         yield* this.#waitFor(owner.changed, nowMs, this.#retryAtMs)
         continue
       }
-      const role: Role = { _tag: "Leader", address: keyOf(this.#address), places: this.#places }
-      const session = Effect.flatMap(owner.client.dedicated(this.#address), (connection) =>
+      yield* atLeaderAlone(owner.client, this.#address, this.#places, (connection) =>
         Effect.raceAllFirst([this.#serve(connection), connection.closed, this.#attend(connection)])
-      )
-      yield* inRole(role, session).pipe(
-        Effect.scoped,
+      ).pipe(
         recover((error) => {
           this.#locks.lose(error)
           this.#backOff()

@@ -1,4 +1,5 @@
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
 import { ValidateRequestApi } from "@chronik-effect/core/protocol/private/ValidateRequest.ts"
 import { expect, it } from "vitest"
@@ -15,7 +16,7 @@ it.each([
 ])("a rehearsal of %s sends %s", (name, sent) => {
   const api = [...apis.values(), ...privateApis.values()].find((one) => one.name === name)!
   const { asked } = play([on(api, () => ({})), on(ValidateRequestApi, () => ({}))], (client) =>
-    client.atAny((connection) => rehearse(connection.requestIn(api, api.maxVersion, {})))
+    client.at(toAny(), (connection) => rehearse(connection.requestIn(api, api.maxVersion, {})))
   )
   expect(asked.map((one) => one.api).filter((one) => one !== "Metadata")).toEqual([sent])
 })

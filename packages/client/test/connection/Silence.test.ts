@@ -1,5 +1,7 @@
 /** The client leaves a silent broker once the cluster has replaced it, and never leaves one that is only slow. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny, toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -9,6 +11,7 @@ import * as Batch from "@chronik-effect/core/record/RecordBatch.ts"
 import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Effect, type Scope } from "effect"
 import { describe, expect, it } from "vitest"
+import type { Connection } from "../../src/connection/Connection.ts"
 import type { KafkaClient } from "../../src/connection/KafkaClient.ts"
 import { asLeader, inRole } from "../../src/connection/Silence.ts"
 import { BatchingProducer } from "../../src/produce/BatchingProducer.ts"
@@ -133,7 +136,7 @@ it("keeps a slow coordinator whose address was never listed, and may be another 
   const world = new ThreeBrokers()
   world.view.listed = [2, 3]
   world.delaysMs.set(1, 9_000)
-  const played = world.play((client) => client.atCoordinator("g", (at) => at.request(JoinGroupApi, {})), "node:2")
+  const played = world.play((client) => client.at(toGroup("g"), (at) => at.request(JoinGroupApi, {})), "node:2")
   expect([played.seconds, toNode1(played)]).toEqual([18, 1])
 })
 
@@ -147,7 +150,7 @@ it.each([
       if (isConnected) yield* client.advertised(BROKERS[0]!)
       world.delaysMs.set(1, FROZEN)
       yield* world.change(4_500, { coordinator: 3 })
-      return yield* client.atCoordinator("g", (connection) => connection.request(JoinGroupApi, {}, 60_000))
+      return yield* client.at(toGroup("g"), (connection) => connection.request(JoinGroupApi, {}, 60_000))
     }),
     "node:2"
   )
@@ -213,12 +216,27 @@ describe("a call that any broker can serve", () => {
       Effect.fnUntraced(function* (client) {
         yield* client.metadata([])
         world.delaysMs.set(1, 9_000)
-        yield* client.changeAtAny((connection) => connection.request(JoinGroupApi, {}))
+        yield* client.send(InitProducerIdApi, { transactionalId: null })
         // This call is slow only because of a call inside it.
-        yield* client.atAny(() => client.atCoordinator("g", (connection) => connection.request(JoinGroupApi, {})))
+        yield* client.at(toAny(), () => client.send(JoinGroupApi, { groupId: "g" }))
       })
     )
-    expect(nodesOf(played, JoinGroupApi)).toEqual([1, 1])
+    expect([nodesOf(played, InitProducerIdApi), nodesOf(played, JoinGroupApi)]).toEqual([[1], [1]])
+  })
+
+  it("sends its change only once if it has gone to a second broker while it was reading", () => {
+    const world = new ThreeBrokers()
+    const played = world.play(
+      Effect.fnUntraced(function* (client) {
+        yield* client.metadata([])
+        world.delaysMs.set(1, 5_000).set(2, 2_000).set(3, 60_000)
+        const readThenChange = (at: Connection) =>
+          Effect.andThen(at.request(FindCoordinatorApi, {}), at.request(JoinGroupApi, {}))
+        return yield* client.at(toAny(), readThenChange)
+      })
+    )
+    expect(nodesOf(played, FindCoordinatorApi).slice(0, 2)).toEqual([1, 2])
+    expect(nodesOf(played, JoinGroupApi)).toEqual([played.result.generationId])
   })
 
   it.each<[string, Partial<View>]>([
@@ -245,7 +263,7 @@ describe("a call that any broker can serve", () => {
     world.ownView = { coordinator: -1 }
     world.view.coordinator = 2
     const played = world.play((client) =>
-      Effect.replicateEffect(client.atCoordinator("g", Effect.succeed), 3, { concurrency: 3 })
+      Effect.replicateEffect(client.at(toGroup("g"), Effect.succeed), 3, { concurrency: 3 })
     )
     expect(nodesOf(played, FindCoordinatorApi).filter((node) => node === 1)).toHaveLength(3)
     expect(played.seconds).toBe(0)

@@ -24,7 +24,7 @@ const find = Effect.fnUntraced(function* (
   client: KafkaClient,
   { topic, partition, offset }: Abort
 ): Effect.fn.Return<TransactionAdmin.OpenTransaction, ClientError> {
-  const open = yield* TransactionAdmin.openTransactions(client, topic, partition)
+  const open = yield* TransactionAdmin.openTransactions(client, [{ topic, partition }])
   const starts = open.map(({ producer }) => producer.currentTxnStartOffset)
   const known =
     open.length === 0 ? "The partition has no open transactions." : `Open transactions start at: ${starts.join(", ")}.`

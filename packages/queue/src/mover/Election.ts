@@ -8,6 +8,7 @@ import type { Connection } from "@chronik-effect/client/connection/Connection.ts
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { HeartbeatApi } from "@chronik-effect/core/protocol/messages/12_Heartbeat.ts"
@@ -67,16 +68,14 @@ export class Election {
 
   /** Fails if the client may not join the group. */
   readonly requireAccess: Effect.Effect<void, ClientError> = Effect.suspend(() =>
-    this.#client.atCoordinator(this.#groupId, (connection) =>
-      Effect.flatMap(connection.request(HeartbeatApi, { groupId: this.#groupId, memberId: "none" }), ({ errorCode }) =>
-        this.#check(errorCode, JOIN_AGAIN)
-      )
+    this.#client.send(HeartbeatApi, { groupId: this.#groupId, memberId: "none" }, ({ errorCode }) =>
+      this.#check(errorCode, JOIN_AGAIN)
     )
   )
 
   /** Joins the group, and sends heartbeats until the scope closes. */
   readonly nextTerm: Effect.Effect<Term, ClientError, Scope.Scope> = Effect.flatMap(Effect.scope, (scope) =>
-    this.#client.atCoordinator(this.#groupId, ({ address }) => {
+    this.#client.at(toGroup(this.#groupId), ({ address }) => {
       const colon = address.lastIndexOf(":")
       // A join blocks its connection until all members have joined.
       const own = this.#client.dedicated({ host: address.slice(0, colon), port: Number(address.slice(colon + 1)) })
@@ -132,14 +131,8 @@ export class Election {
         committedOffset: offset,
         committedMetadata: metadata
       }))
-      return this.#client.atCoordinator(this.#groupId, (connection) =>
-        Effect.flatMap(
-          connection.request(OffsetCommitApi, { ...member, topics: [{ ...topic, partitions }] }),
-          (response) =>
-            Effect.forEach(response.topics[0]?.partitions ?? [], ({ errorCode }) => this.#check(errorCode), {
-              discard: true
-            })
-        )
+      return this.#client.send(OffsetCommitApi, { ...member, topics: [{ ...topic, partitions }] }, ({ topics }) =>
+        Effect.forEach(topics[0]?.partitions ?? [], ({ errorCode }) => this.#check(errorCode), { discard: true })
       )
     }
   }
@@ -148,7 +141,7 @@ export class Election {
   readonly leave: Effect.Effect<unknown, ClientError> = Effect.suspend(() =>
     this.#memberId === ""
       ? Effect.void
-      : this.#client.atCoordinator(this.#groupId, (connection) =>
+      : this.#client.at(toGroup(this.#groupId), (connection) =>
           connection.request(LeaveGroupApi, { groupId: this.#groupId, members: [{ memberId: this.#memberId }] })
         )
   )

@@ -72,7 +72,7 @@ const obstacleOf = (step: Effect.Effect<unknown, ClientError>): Effect.Effect<Cl
 
 /** Returns the broker's prefix, if the client may read it. */
 const prefixOf = (client: KafkaClient): Effect.Effect<string | undefined, ClientError> =>
-  client.atAny(() =>
+  client.retry(() =>
     client.metadata([]).pipe(
       Effect.flatMap(({ controllerId, brokers }) =>
         ifPermitted(

@@ -28,7 +28,7 @@ export class TopicLookups {
 
   readonly now = (names: ReadonlyArray<string>): Effect.Effect<TopicCodes, ClientError> =>
     Effect.map(
-      this.#client.atAny(() => this.#client.metadata(names)),
+      this.#client.retry(() => this.#client.metadata(names)),
       ({ topics }) => new Map(topics.map(({ name, errorCode }) => [name, errorCode]))
     )
 

@@ -8,6 +8,7 @@ import { OPEN_RESTORE } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { onTopic } from "@chronik-effect/core/security/Denial.ts"
@@ -33,7 +34,7 @@ export const importMarks = Effect.fnUntraced(function* (
     const resources = topics
       .slice(first, first + TOPICS_PER_REQUEST)
       .map(({ name }) => ({ ...resourceOf(name!), configurationKeys }))
-    const { results } = yield* client.atAny((connection) => connection.request(DescribeConfigsApi, { resources }))
+    const { results } = yield* client.send(DescribeConfigsApi, { resources }, undefined, { to: toAny() })
     for (const { resourceName, configs } of results) {
       const source = configs.find(({ name }) => name === IMPORT_SOURCE)?.value
       if (source) sources.set(resourceName, source)
@@ -87,15 +88,13 @@ const changeSources = Effect.fnUntraced(function* (
       ...resourceOf(resourceName),
       configs: [{ name: IMPORT_SOURCE, configOperation: value === null ? ConfigOp.DELETE : ConfigOp.SET, value }]
     }))
-    yield* client.atController((connection) =>
-      Effect.flatMap(connection.request(IncrementalAlterConfigsApi, { resources }), ({ responses }) => {
-        const failed = responses.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
-        if (failed === undefined) return Effect.void
-        return brokerError(failed.errorCode, `The configs of topic ${failed.resourceName}`, failed.errorMessage, [
-          onTopic("ALTER_CONFIGS", failed.resourceName)
-        ])
-      })
-    )
+    yield* client.send(IncrementalAlterConfigsApi, { resources }, ({ responses }) => {
+      const failed = responses.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+      if (failed === undefined) return Effect.void
+      return brokerError(failed.errorCode, `The configs of topic ${failed.resourceName}`, failed.errorMessage, [
+        onTopic("ALTER_CONFIGS", failed.resourceName)
+      ])
+    })
     yield* client.atEach((connection) =>
       Effect.flatMap(connection.request(DescribeConfigsApi, { resources }), ({ results }) => {
         const stale = results.find(({ resourceName, configs }) => configs[0]?.value !== some.get(resourceName)?.source)

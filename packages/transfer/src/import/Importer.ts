@@ -10,6 +10,7 @@ import { concatBytes, EMPTY_BYTES, writeInt16, writeInt32, writeInt64 } from "@c
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ImportBatchesApi } from "@chronik-effect/core/protocol/private/ImportBatches.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { markerRecord } from "@chronik-effect/core/record/ControlRecord.ts"
@@ -138,7 +139,8 @@ export const importBatches = Effect.fnUntraced(function* (
 
 /** Fails unless the user may import. Unless the node confirms that, this sends an import for no topic, which fails either way. */
 export const requireImportAccess = (client: KafkaClient, topic: string): Effect.Effect<void, ClientError> =>
-  client.atAny(
+  client.at(
+    toAny(),
     Effect.fnUntraced(function* (at) {
       if (tellsPermissions(at) && !(yield* isKnownToLack(client, onCluster("ALTER")))) return
       yield* Effect.catchIf(

@@ -107,7 +107,7 @@ export const copyLogs = Effect.fnUntraced(function* (
   const copies: Array<Copy> = []
   let pace = UNPACED
   for (const { topic, name, isTiered, firstOffsets } of targets) {
-    const { topicId } = yield* client.atAny(() => client.placement(name, true))
+    const { topicId } = yield* client.retry(() => client.placement(name, true))
     if (isTiered)
       pace = makePace(client, { topic: name, topicId }, (message, reason) => progress?.warn(message, reason))
     for (const log of logsOf(point.catalog, topic)) {

@@ -9,6 +9,7 @@ import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
 import { NEW_PARTITIONS_MAX } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
@@ -52,7 +53,7 @@ export const readConfigs = Effect.fnUntraced(function* (
   const found = new Map<string, TopicConfigs | string>()
   for (const some of chunksOf(names, TOPICS_PER_REQUEST)) {
     const resources = some.map((resourceName) => ({ resourceType, resourceName, configurationKeys }))
-    const response = yield* client.atAny((at) => ifOffered(at.request(DescribeConfigsApi, { resources })))
+    const response = yield* client.at(toAny(), (at) => ifOffered(at.request(DescribeConfigsApi, { resources })))
     if (response === undefined) return () => UNREPORTED
     for (const { resourceName, errorCode, configs } of response.results) {
       const [all, own]: [Record<string, string>, Record<string, string>] = [{}, {}]
@@ -98,9 +99,7 @@ export const createCopies = Effect.fnUntraced(function* (
       replicationFactor,
       configs: Object.entries(configs).map(([name, value]) => ({ name, value }))
     }))
-    const response = yield* client.atController((connection) =>
-      connection.request(CreateTopicsApi, { topics, timeoutMs, validateOnly }, timeoutMs)
-    )
+    const response = yield* client.send(CreateTopicsApi, { topics, timeoutMs, validateOnly })
     for (const { name, errorCode, errorMessage } of response.topics) {
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
       failures.push([
@@ -127,7 +126,7 @@ export const alterCopies = Effect.fnUntraced(function* (
         configOperation: ConfigOp[value === null ? "DELETE" : "SET"]
       }))
     }))
-    const { responses } = yield* client.atController((at) => at.request(IncrementalAlterConfigsApi, { resources }))
+    const { responses } = yield* client.send(IncrementalAlterConfigsApi, { resources })
     for (const { resourceName: name, errorCode, errorMessage } of responses) {
       if (errorCode === ErrorCode.NONE) continue
       failures.push([

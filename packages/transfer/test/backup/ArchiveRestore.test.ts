@@ -11,6 +11,7 @@ import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -161,7 +162,7 @@ it("closes an unfinished topic to clients, and resumes it only from the same poi
   await archive.add([topicOf(topic)], [{ topicId: topic, batches: [batchAt([1])] }])
 
   const resources = [{ resourceType: 2, resourceName: topic, configs: [] }]
-  await on((client) => client.atAny((at) => at.request(AlterConfigsApi, { resources })))
+  await on((client) => client.at(toAny(), (at) => at.request(AlterConfigsApi, { resources })))
   await expect(send(topic)).rejects.toMatchObject({
     retriable: false,
     message: expect.stringContaining("being restored")

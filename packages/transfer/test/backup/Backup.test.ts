@@ -2,6 +2,7 @@ import { appendFileSync, mkdirSync, readdirSync, readFileSync, statSync, writeFi
 import { dirname, join } from "node:path"
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { startCluster } from "@chronik-effect/testkit/index.ts"
@@ -199,7 +200,7 @@ describe("backup and restore", () => {
     const member = { memberId: "early", memberEpoch: 0, rebalanceTimeoutMs: 60_000, topicPartitions: [] }
     const beat = { ...member, groupId, subscribedTopicNames: [topic] }
     if (fate === "still runs")
-      await on(cluster, (client) => client.atCoordinator(groupId, (at) => at.request(ConsumerGroupHeartbeatApi, beat)))
+      await on(cluster, (client) => client.at(toGroup(groupId), (at) => at.request(ConsumerGroupHeartbeatApi, beat)))
     gate.open()
     const { code, stderr } = await result
     const [{ offset } = { offset: -1 }] = await on(cluster, (client) => groupOffsets(client, groupId))

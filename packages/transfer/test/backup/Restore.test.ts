@@ -3,6 +3,7 @@ import { join } from "node:path"
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import type { EmbeddedBroker } from "@chronik-effect/embedded/index.ts"
 import { runWithFiles } from "@chronik-effect/platform/input/FileAccess.ts"
@@ -125,7 +126,7 @@ describe("restore", () => {
     await restore("awaited")
     const member = { groupId: "waiting", memberId: "m", memberEpoch: 0, rebalanceTimeoutMs: 60_000 }
     const beat = { ...member, subscribedTopicNames: ["awaited"], topicPartitions: [] }
-    await on(target, (client) => client.atCoordinator("waiting", (at) => at.request(ConsumerGroupHeartbeatApi, beat)))
+    await on(target, (client) => client.at(toGroup("waiting"), (at) => at.request(ConsumerGroupHeartbeatApi, beat)))
     expect(await restore("awaited")).toMatchObject({ code: 0 })
     expect(await on(target, (client) => groupOffsets(client, "waiting"))).toMatchObject([{ offset: 2 }])
   })
@@ -295,7 +296,7 @@ describe("restore", () => {
     await on(target, (client) =>
       Effect.andThen(
         groupOffsets(client, "busy"),
-        client.atCoordinator("busy", (connection) => connection.request(ConsumerGroupHeartbeatApi, beat))
+        client.at(toGroup("busy"), (connection) => connection.request(ConsumerGroupHeartbeatApi, beat))
       )
     )
     expect((await restore("busy")).stderr).toContain("Group busy has active members")

@@ -85,8 +85,10 @@ const expectAcls = async (...texts: Array<string>) =>
 const killedAfter = async (reads: number) => {
   const client = await pair.connect(pair.target)
   let calls = 0
-  vi.spyOn(client, "atController").mockImplementation((call) =>
-    Effect.tap(target.atController(call), () => (calls++ < reads ? Effect.void : clientError("closed", "killed")))
+  vi.spyOn(client, "at").mockImplementation((to, call) =>
+    Effect.tap(target.at(to, call), () =>
+      to._tag !== "Controller" || calls++ < reads ? Effect.void : clientError("closed", "killed")
+    )
   )
   return open({ target: client })
 }
@@ -192,8 +194,8 @@ test("denies arrive first, and an ACL that was copied just before a kill is stil
 
 test("an unreadable list removes nothing, and forbids a cutover if there are copies", async () => {
   const denied = await pair.connect(pair.source)
-  vi.spyOn(denied, "atController").mockReturnValue(
-    Effect.fail(brokerError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "Listing"))
+  vi.spyOn(denied, "at").mockImplementation((to, call) =>
+    to._tag === "Controller" ? brokerError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "Listing") : source.at(to, call)
   )
   const blind = aclFollower(await open({ source: denied })).sync(BOTH)
   expect([await run(blind), pair.warnings]).toEqual([[], [has("source's ACLs cannot be read")]])

@@ -12,6 +12,7 @@ import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
 import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
+import { toAny, toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { Operation, PatternType, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
@@ -87,7 +88,9 @@ test("offsets follow up to the copied end, and so do rewinds and deletions", asy
   await sync([20])
   expect(await here()).toEqual([20])
   await sync()
-  const fetched = await run(target.atAny((at) => at.requestIn(OffsetFetchApi, 7, { groupId: "follow", topics: null })))
+  const fetched = await run(
+    target.at(toAny(), (at) => at.requestIn(OffsetFetchApi, 7, { groupId: "follow", topics: null }))
+  )
   expect(fetched.topics[0]!.partitions[0]).toMatchObject({
     committedOffset: 50,
     committedLeaderEpoch: -1,
@@ -191,7 +194,7 @@ test("a group that is rebalancing is active", async () => {
     protocolType: "consumer",
     protocols
   }
-  await run(source.atCoordinator("joining", (at) => at.requestIn(JoinGroupApi, 3, request)))
+  await run(source.at(toGroup("joining"), (at) => at.requestIn(JoinGroupApi, 3, request)))
   expect((await read()).problems).toEqual(only(/joining still consumes unknown topics/))
 })
 

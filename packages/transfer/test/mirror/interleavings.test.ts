@@ -1,5 +1,6 @@
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Effect } from "effect"
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
@@ -117,7 +118,7 @@ it("trusts no source broker that has missed an election", async () => {
   // A Kafka broker that is cut off from its controller still acts as the leader, and lists the other brokers.
   const [source, current] = [await pair.connect(pair.source), await pair.connect(successor)]
   const atResponding: KafkaClient["atResponding"] = (call) =>
-    Effect.all([source.atAny(call), current.atAny((at) => call(afterElection(at)))]).pipe(
+    Effect.all([source.at(toAny(), call), current.at(toAny(), (at) => call(afterElection(at)))]).pipe(
       Effect.map((results) => ({ results, failures: [] }))
     )
   const stale = await pair.open({ source: Object.assign(source, { atResponding }) })

@@ -2,6 +2,7 @@ import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type FetchFrom, fetchOnce } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect, Fiber } from "effect"
@@ -23,7 +24,7 @@ it.each([12, 13])("merged fetches of version %d return what single ones return",
         places.push({ topic, topicId, partition, offset: 0, maxBytes: 1_000, minBytes: 1, maxWaitMs: 0 })
       }
     }
-    const connection = yield* client.atAny(Effect.succeed)
+    const connection = yield* client.at(toAny(), Effect.succeed)
     connection.offered = new Map([[FetchApi.key, { minVersion: 4, maxVersion }]])
     const outcomes = (fetch: typeof fetchOnce, all: ReadonlyArray<FetchFrom>) =>
       Effect.forEach(

@@ -7,6 +7,7 @@ import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import { Operation, PatternType, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
@@ -181,7 +182,7 @@ const OF_THE_CUTOVER: Array<Case> = [
         topicPartitions: []
       }
       for (const fields of [joining, { memberEpoch: -2 }])
-        await run(source.atCoordinator("g", (at) => at.request(ConsumerGroupHeartbeatApi, { ...member, ...fields })))
+        await run(source.at(toGroup("g"), (at) => at.request(ConsumerGroupHeartbeatApi, { ...member, ...fields })))
       await atSource("acl add ANONYMOUS describe,describe-configs --group g")
       return () => atSource("acl add ANONYMOUS read --group g")
     },

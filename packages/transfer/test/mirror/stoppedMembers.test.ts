@@ -1,5 +1,6 @@
 import { describeGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { MIRROR_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { SyncGroupApi } from "@chronik-effect/core/protocol/messages/14_SyncGroup.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
@@ -39,7 +40,7 @@ function join(groupId: string, assignor: string, groupInstanceId: string | null,
     rebalanceTimeoutMs: 600_000
   }
   return run(
-    clusters.source.atCoordinator(groupId, (at) =>
+    clusters.source.at(toGroup(groupId), (at) =>
       Effect.flatMap(at.requestIn(JoinGroupApi, groupInstanceId ? 5 : 3, request), ({ memberId, generationId }) =>
         at.requestIn(SyncGroupApi, 3, { groupId, groupInstanceId, memberId, generationId })
       )
@@ -93,7 +94,7 @@ it("keeps the members of a group whose topics are unknown", async () => {
     sessionTimeoutMs: 600_000,
     rebalanceTimeoutMs: 600_000
   }
-  await run(clusters.source.atCoordinator("g", (at) => at.request(JoinGroupApi, request)))
+  await run(clusters.source.at(toGroup("g"), (at) => at.request(JoinGroupApi, request)))
   expect(await fails(cutover(FLAG))).toMatch(/keeps its members.*unknown topics/s)
 })
 
@@ -111,7 +112,7 @@ it("lets the successor of a killed cutover wait for removed members", async () =
 it("removes static members of the consumer protocol only after all have shut down", async () => {
   const heartbeat = (fields: object) =>
     run(
-      clusters.source.atCoordinator("g", (at) =>
+      clusters.source.at(toGroup("g"), (at) =>
         at.request(ConsumerGroupHeartbeatApi, { groupId: "g", memberId: "m", instanceId: "one", ...fields })
       )
     )

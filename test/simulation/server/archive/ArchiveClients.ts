@@ -1,10 +1,12 @@
 /** The clients that a run with an archive adds. `WrittenLogs` sees what they write, so they keep no history. */
+
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Clock, Effect, type Scope } from "effect"
@@ -44,7 +46,7 @@ export const commit = (
   name: string,
   committedOffset: number
 ): Effect.Effect<void, ClientError> =>
-  kafka.atCoordinator(groupId, (connection) => {
+  kafka.at(toGroup(groupId), (connection) => {
     const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: "" }] }]
     return Effect.flatMap(connection.requestIn(OffsetCommitApi, BY_NAME_MAX, { groupId, topics }), (response) => {
       const { errorCode } = response.topics[0]!.partitions[0]!

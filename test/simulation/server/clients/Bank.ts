@@ -9,6 +9,7 @@ import type { Connection } from "@chronik-effect/client/connection/Connection.ts
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny, toBroker, toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
@@ -44,7 +45,7 @@ const ENDED: ReadonlySet<number> = new Set([
 const groupOf = (transactionalId: string): string => `offsets of ${transactionalId}`
 
 const coordinatorOf = (kafka: KafkaClient, transactionalId: string) =>
-  kafka.atAny((connection) =>
+  kafka.at(toAny(), (connection) =>
     Effect.gen(function* () {
       const request = { keyType: TRANSACTION_KEY, coordinatorKeys: [transactionalId] }
       const found = (yield* connection.requestIn(FindCoordinatorApi, 4, request)).coordinators[0]!
@@ -87,7 +88,7 @@ class Teller {
       for (let tries = 0; tries < TRIES_MAX; tries++) {
         const asked = yield* Effect.result(
           Effect.flatMap(coordinatorOf(this.#kafka, this.#transactionalId), (node) =>
-            this.#kafka.atBroker(node, (connection) => Effect.result(ask(connection)))
+            this.#kafka.at(toBroker(node), (connection) => Effect.result(ask(connection)))
           )
         )
         const result = asked._tag === "Success" ? asked.success : asked
@@ -191,7 +192,7 @@ class Teller {
       if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "AddOffsetsToTxn")
     }
     const topics = [{ name: BANK, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: "" }] }]
-    yield* this.#kafka.atCoordinator(groupId, (connection) =>
+    yield* this.#kafka.at(toGroup(groupId), (connection) =>
       Effect.flatMap(
         connection.requestIn(TxnOffsetCommitApi, this.#versions.offsets, { ...of, topics }),
         (response) => {

@@ -8,6 +8,7 @@ import type { Connection } from "@chronik-effect/client/connection/Connection.ts
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -66,4 +67,4 @@ export const committedOffsetAt = (connection: Connection, groupId: string, topic
   })
 
 export const committedOffset = (kafka: KafkaClient, groupId: string, topic: string) =>
-  kafka.atCoordinator(groupId, (connection) => committedOffsetAt(connection, groupId, topic))
+  kafka.at(toGroup(groupId), (connection) => committedOffsetAt(connection, groupId, topic))

@@ -7,6 +7,7 @@ import { brokerError, clientError } from "@chronik-effect/client/connection/Clie
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
@@ -77,7 +78,7 @@ export class Member {
     if (this.#isHeard) this.#firstAskedMs = askedMs
     const joins = this.#epoch === 0
     const owned = [...this.#positions.keys()]
-    const response = yield* this.#kafka.atCoordinator(GROUP, (connection) => {
+    const response = yield* this.#kafka.at(toGroup(GROUP), (connection) => {
       const isWhole = joins || !this.#isHeard
       this.#isHeard = false
       return connection.request(ConsumerGroupHeartbeatApi, {
@@ -133,7 +134,7 @@ export class Member {
     const unknown = [...this.#positions].flatMap(([partition, offset]) => (offset === undefined ? [partition] : []))
     if (unknown.length === 0) return
     const floors = unknown.map((partition) => this.#world.offsets.floor(this.#key(partition)))
-    const response = yield* this.#kafka.atCoordinator(GROUP, (connection) =>
+    const response = yield* this.#kafka.at(toGroup(GROUP), (connection) =>
       connection.requestIn(OffsetFetchApi, BY_NAME_MAX, {
         groups: [
           {
@@ -156,7 +157,7 @@ export class Member {
 
   #commit(partitionIndex: number, committedOffset: number) {
     const key = this.#key(partitionIndex)
-    return this.#kafka.atCoordinator(GROUP, (connection) =>
+    return this.#kafka.at(toGroup(GROUP), (connection) =>
       Effect.gen({ self: this }, function* (this: Member) {
         // A member whose session may have expired must not commit, because the next owner would not know about it.
         if (this.#nowMs() > this.#knownUntilMs) return
@@ -179,7 +180,7 @@ export class Member {
     const wasMember = this.#epoch > 0
     this.#forget()
     if (!wasMember) return Effect.void
-    return this.#kafka.atCoordinator(GROUP, (connection) =>
+    return this.#kafka.at(toGroup(GROUP), (connection) =>
       connection.request(ConsumerGroupHeartbeatApi, {
         groupId: GROUP,
         memberId: this.id,
@@ -215,7 +216,7 @@ export const checkCommitted = (world: ClientWorld) =>
       .filter(({ topic }) => topic === world.places[0]!.topic)
       .map((p) => p.partition)
     const { topic } = world.places[0]!
-    const response = yield* kafka.atCoordinator(GROUP, (connection) =>
+    const response = yield* kafka.at(toGroup(GROUP), (connection) =>
       Effect.gen(function* () {
         const request = { groups: [{ groupId: GROUP, topics: [{ name: topic, partitionIndexes }] }] }
         const response = yield* connection.requestIn(OffsetFetchApi, BY_NAME_MAX, request)

@@ -1,7 +1,9 @@
 /** Accepts the records that a share group has left, and checks that every record is then accepted or a dead letter. */
+
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
 import { Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"
@@ -45,7 +47,7 @@ const acceptAvailable = Effect.fnUntraced(function* (shares: ShareWorld, kafka: 
 
 /** Returns why the group is not finished, or undefined if it is. */
 const whyUnfinished = Effect.fnUntraced(function* (shares: ShareWorld, kafka: KafkaClient) {
-  const { groups } = yield* kafka.atCoordinator(SHARE_GROUP, (connection) =>
+  const { groups } = yield* kafka.at(toGroup(SHARE_GROUP), (connection) =>
     connection.request(DescribeShareGroupOffsetsApi, { groups: [{ groupId: SHARE_GROUP, topics: null }] })
   )
   const letters = yield* readDeadLetters(shares, kafka)

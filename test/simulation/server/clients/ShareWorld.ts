@@ -4,6 +4,7 @@ import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import {
   ShareGroupHeartbeatApi,
   type ShareGroupHeartbeatResponse
@@ -76,7 +77,7 @@ export class ShareWorld {
       memberEpoch,
       subscribedTopicNames: memberEpoch === 0 ? this.topics : null
     }
-    return kafka.atCoordinator(SHARE_GROUP, (connection) =>
+    return kafka.at(toGroup(SHARE_GROUP), (connection) =>
       Effect.tap(connection.request(ShareGroupHeartbeatApi, request), ({ errorCode, errorMessage }) =>
         errorCode === ErrorCode.NONE ? Effect.void : brokerError(errorCode, `${memberId}'s heartbeat`, errorMessage)
       )

@@ -1,9 +1,11 @@
 /** The situations in which the decisions are made. */
+
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
@@ -111,7 +113,7 @@ export async function stuckGroups(world: Deployment): Promise<void> {
   await world.must("topic delete-records orders -p 0 --before-offset 1 --yes")
   const member = { groupId: "billing", memberId: "member", memberEpoch: 0, rebalanceTimeoutMs: LONG_MS }
   const request = { ...member, subscribedTopicNames: ["orders"], topicPartitions: [] }
-  world.ask((kafka) => kafka.atCoordinator("billing", (one) => one.request(ConsumerGroupHeartbeatApi, request)))
+  world.ask((kafka) => kafka.at(toGroup("billing"), (one) => one.request(ConsumerGroupHeartbeatApi, request)))
   world.site.scene.pass(40_000)
   leap(world, HOUR_MS)
   world.site.scene.pass(40_000)

@@ -29,7 +29,7 @@ export const giveUpOfflinePartitions = (site: OperatedCluster, hosts: Hosts): vo
         if (accepted) return
         const topicPartitions = [{ topic, partitions: [partition] }]
         const request = { electionType: UNCLEAN_ELECTION, topicPartitions, timeoutMs: WATCH_MS }
-        yield* kafka.atController((connection) => connection.request(ElectLeadersApi, request))
+        yield* kafka.send(ElectLeadersApi, request)
       })
     )
   }

@@ -1,4 +1,5 @@
 /** The state of a cluster, as a seed chooses it. */
+
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
@@ -10,6 +11,7 @@ import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { AclAsked } from "@chronik-effect/core/admin/AccessRpcs.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import { Effect } from "effect"
@@ -212,7 +214,7 @@ export class SeededCluster extends Operator {
     this.ask((kafka) =>
       groupId === SHARE_GROUP
         ? Effect.asVoid(new ShareWorld(this.scene.cluster, ["jobs"]).heartbeat(kafka, "member", 0))
-        : Effect.asVoid(kafka.atCoordinator(groupId, (one) => one.request(ConsumerGroupHeartbeatApi, request)))
+        : Effect.asVoid(kafka.at(toGroup(groupId), (one) => one.request(ConsumerGroupHeartbeatApi, request)))
     )
   }
 }

@@ -13,6 +13,7 @@ import { ARCHIVE_FORMAT, PAGED_FORMAT } from "@chronik-effect/core/archive/Forma
 import { formatEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -142,7 +143,7 @@ it("restores a node whose records, groups and jobs outlast their old retention",
     const limits = { maxWaitMs: 500, minBytes: 1, maxBytes: 10_000, maxRecords: 10, batchSize: 10 }
     const topics = [{ topicId, partitions: [{ partitionIndex: 0 }] }]
     const request = { ...limits, groupId: "workers", memberId: topicId, shareSessionEpoch: 0, topics }
-    const { responses } = scene.ask("a job", (kafka) => kafka.atAny((at) => at.request(ShareFetchApi, request)))
+    const { responses } = scene.ask("a job", (kafka) => kafka.at(toAny(), (at) => at.request(ShareFetchApi, request)))
     expect(responses[0]!.partitions[0]!.acquiredRecords).toEqual([
       { firstOffset: 101, lastOffset: 101, deliveryCount: 3 }
     ])

@@ -4,6 +4,7 @@ import { brokerError, type ClientError } from "@chronik-effect/client/connection
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup, toTransaction } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { AddPartitionsToTxnApi } from "@chronik-effect/core/protocol/messages/24_AddPartitionsToTxn.ts"
@@ -40,7 +41,7 @@ export class Writer {
     kafka: KafkaClient,
     call: (connection: Connection) => Effect.Effect<A, ClientError>
   ): Effect.Effect<A, ClientError> {
-    return Effect.catch(kafka.atCoordinator(this.transactionalId, call, "transaction"), (error) =>
+    return Effect.catch(kafka.at(toTransaction(this.transactionalId), call), (error) =>
       error.code === ErrorCode.CONCURRENT_TRANSACTIONS
         ? Effect.andThen(Effect.sleep(PAUSE_MS), this.#atCoordinator(kafka, call))
         : error
@@ -124,7 +125,7 @@ export class Writer {
         )
       }
       const topics = [{ name: topic, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: "" }] }]
-      yield* kafka.atCoordinator(groupId, (connection) =>
+      yield* kafka.at(toGroup(groupId), (connection) =>
         Effect.flatMap(
           connection.requestIn(TxnOffsetCommitApi, GENERATIONS[this.generation].offsets, {
             ...producer,

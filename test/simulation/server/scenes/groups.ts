@@ -7,6 +7,7 @@ import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
@@ -31,7 +32,7 @@ const commitAt = (connection: Connection, committedOffset: number) =>
   })
 
 const commit = (kafka: KafkaClient, offset: number) =>
-  kafka.atCoordinator(GROUP, (connection) => commitAt(connection, offset))
+  kafka.at(toGroup(GROUP), (connection) => commitAt(connection, offset))
 
 /** Returns the committed offset according to this broker, or undefined if it returns an error. */
 const committedAt = (connection: Connection) =>

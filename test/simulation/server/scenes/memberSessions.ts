@@ -1,9 +1,11 @@
 /** Scenarios in which a coordinator stalls for longer than the sessions of its members, which keep sending heartbeats. */
+
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { HeartbeatApi } from "@chronik-effect/core/protocol/messages/12_Heartbeat.ts"
@@ -53,7 +55,7 @@ const memberWithEpoch = (groupId: "consumer" | "share"): Member => {
 /** All groups have the same coordinator. */
 const send = (scene: Scene, member: Member) =>
   Effect.flatMap(makeKafkaClient({ bootstrap: scene.cluster.bootstrap, timeoutMs: 30_000 }), (kafka) =>
-    kafka.atCoordinator("any", (connection) =>
+    kafka.at(toGroup("any"), (connection) =>
       Effect.flatMap(member(connection), ({ errorCode }) =>
         errorCode === ErrorCode.NONE ? Effect.void : brokerError(errorCode, "The request")
       )

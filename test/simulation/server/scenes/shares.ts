@@ -1,6 +1,8 @@
 /** Scenarios for share groups while leaders and coordinators change. `ShareHistory` checks every response too. */
+
 import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { readDeadLetters } from "../clients/ShareAudit.ts"
 import { DELIVERIES_MAX, LOCK_MS, SHARE_BROKER, SHARE_GROUP } from "../clients/ShareWorld.ts"
@@ -131,7 +133,7 @@ const reset = (scene: Scene): void => {
   const worker = group.workerAt(group.leader).acquires(0, 1)
   const topics = [{ topicName: JOBS, partitions: [{ partitionIndex: 0, startOffset: 4 }] }]
   scene.ask("the reset", (kafka) =>
-    kafka.atCoordinator(SHARE_GROUP, (to) => to.request(AlterShareGroupOffsetsApi, { groupId: SHARE_GROUP, topics }))
+    kafka.at(toGroup(SHARE_GROUP), (to) => to.request(AlterShareGroupOffsetsApi, { groupId: SHARE_GROUP, topics }))
   )
   scene.must("the leader confirms a release after the reset", worker.send("release")().length > 0)
   worker.acquires(4, 5)

@@ -10,6 +10,7 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { toController } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
@@ -62,7 +63,7 @@ export const deleteBelow = (
   })
 
 export const electUnclean = (kafka: KafkaClient): Effect.Effect<unknown, ClientError> =>
-  kafka.atController((connection) => {
+  kafka.at(toController(), (connection) => {
     const topicPartitions = [{ topic: TIERED, partitions: [0] }]
     return connection.request(ElectLeadersApi, { electionType: 1, topicPartitions, timeoutMs: kafka.timeoutMs })
   })

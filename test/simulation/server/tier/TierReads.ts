@@ -1,10 +1,12 @@
 /** Fetches and searches of tiered logs, whose responses are compared with what the leaders have written. */
+
 import { isDeepStrictEqual } from "node:util"
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type Fetched, type FetchFrom, fetchOnce, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toBroker } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { partitionLeaderEpoch, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import { chainOf, parseBatch } from "../archive/WrittenLogs.ts"
@@ -53,7 +55,7 @@ export const fetchAt = Effect.fnUntraced(function* (
   const { offset } = read
   const replica = replicaAt(cluster.node(node), log.written)
   const { localStartOffset = 0, highWatermark = 0, leads = false, tier } = replica ?? {}
-  const result = yield* kafka.atBroker(node, (connection) =>
+  const result = yield* kafka.at(toBroker(node), (connection) =>
     Effect.result(fetchOnce(connection, { topic, topicId, partition, minBytes: 1, maxWaitMs: 50, ...read }))
   )
   const isCold = offset >= log.startOffset && offset < localStartOffset

@@ -1,5 +1,7 @@
 /** Reads at replicas that have only the local part of a tiered log. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toBroker } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { expect, it } from "vitest"
@@ -10,7 +12,9 @@ import { BATCH_BYTES, type TierScene, tierScene } from "./TierScene.ts"
 
 const fetchAt = (scene: Scene, { log }: TierScene, node: number, options: FetchOptions, rackId = "") => {
   const request = { ...fetchRequest([{ name: TIERED, topicId: log.written.topicId }], options), rackId }
-  const { responses } = scene.ask("a fetch", (kafka) => kafka.atBroker(node, (one) => one.request(FetchApi, request)))
+  const { responses } = scene.ask("a fetch", (kafka) =>
+    kafka.at(toBroker(node), (one) => one.request(FetchApi, request))
+  )
   return responses[0]!.partitions[0]!
 }
 
@@ -35,7 +39,7 @@ it("a new replica hides an aborted transaction that spans its local start, and a
       expect(fetchAt(scene, tier, 3, { offset, lastFetchedEpoch: 0 }).records!.length).toBeGreaterThan(0)
     const request = { topics: [{ topic: TIERED, partitions: [{ partition: 0, leaderEpoch: 0 }] }] }
     const { topics } = scene.ask("the end of an epoch", (kafka) =>
-      kafka.atBroker(3, (one) => one.request(OffsetForLeaderEpochApi, request))
+      kafka.at(toBroker(3), (one) => one.request(OffsetForLeaderEpochApi, request))
     )
     expect(topics[0]!.partitions[0]!.endOffset).toBeGreaterThanOrEqual(2)
   })

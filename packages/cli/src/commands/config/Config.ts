@@ -68,7 +68,7 @@ const nameOf = ({ kind, name }: ConfigAdmin.ConfigResource): string => (name ===
 const effectiveResource = (client: KafkaClient, resource: ConfigAdmin.ConfigResource) =>
   resource.kind === "broker" && resource.name === ""
     ? Effect.map(
-        client.atAny(() => client.metadata([])),
+        client.retry(() => client.metadata([])),
         ({ brokers }) => ({ ...resource, name: String(brokers[0]?.nodeId ?? "") })
       )
     : Effect.succeed(resource)

@@ -252,7 +252,7 @@ async function examineOrAsk(parsed: Parsed, bootstrap: string, addresses: Readon
   try {
     found = await withClient(parsed, (client) =>
       Effect.andThen(
-        client.atAny(() => client.metadata([])),
+        client.retry(() => client.metadata([])),
         examine(client, addresses, parsed)
       )
     )

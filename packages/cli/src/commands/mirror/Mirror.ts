@@ -87,7 +87,7 @@ const namesOf = (topics: ReadonlyArray<TopicMetadata>): ReadonlyArray<string> =>
   topics.flatMap(({ name, isInternal }) => (name === null || isInternal ? [] : [name]))
 
 const open = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClient, warn: Mirror["warn"]) {
-  const describe = (client: KafkaClient) => client.atAny(() => client.metadata(null))
+  const describe = (client: KafkaClient) => client.retry(() => client.metadata(null))
   const [from, to] = yield* Effect.all([describe(source), describe(target)], { concurrency: 2 })
   const { clusterId } = from
   if (!clusterId)

@@ -6,6 +6,7 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import { httpTransport, parseRegistryUrls } from "@chronik-effect/client/registry/HttpTransport.ts"
 import { callsOver } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import { flagText } from "@chronik-effect/core/text/Command.ts"
 import { readChoice } from "@chronik-effect/platform/input/Values.ts"
@@ -125,7 +126,7 @@ const overlookedRegistry = Effect.fnUntraced(function* ({
   target
 }: Mirror): Effect.fn.Return<Review, ClientError> {
   if (!(yield* topicUnlessHidden(source, SCHEMAS_TOPIC))?.partitions.length) return {}
-  if (yield* hasRegistry(target, yield* target.atAny(() => target.metadata([]))))
+  if (yield* hasRegistry(target, yield* target.retry(() => target.metadata([]))))
     return { problems: [{ _tag: "registry-overlooked" }] }
   return {
     differences: [
@@ -136,7 +137,7 @@ const overlookedRegistry = Effect.fnUntraced(function* ({
 
 /** Kafka's ACLs do not apply to any other registry. */
 const hiddenSubjects = Effect.fnUntraced(function* ({ source }: Mirror): Effect.fn.Return<Review, ClientError> {
-  const hasAcls = yield* source.atAny((at) => Effect.succeed(tellsPermissions(at)))
+  const hasAcls = yield* source.at(toAny(), (at) => Effect.succeed(tellsPermissions(at)))
   return !hasAcls || (yield* seesWhole(source, "subjects")) ? {} : { unknowns: [{ _tag: "source-may-hide-subjects" }] }
 })
 

@@ -12,7 +12,7 @@ import { bootstrapOf, withClient } from "../../connect/WithClient.ts"
 
 export async function ready(parsed: Parsed): Promise<number> {
   await withClient(parsed, (client) =>
-    client.atAny(() =>
+    client.retry(() =>
       Effect.filterOrFail(
         client.metadata([]),
         ({ controllerId }) => controllerId >= 0,

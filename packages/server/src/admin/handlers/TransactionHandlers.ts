@@ -54,8 +54,8 @@ export const transactionHandlers = (kafka: InternalClient, unrestricted: Interna
   }),
   Producers: Effect.fnUntraced(function* ({ topic, partition }: Input<"Producers">) {
     yield* partitionsOf(kafka, topic, [partition])
-    const producers = yield* kafka((client) => TransactionAdmin.describeProducers(client, topic, partition))
-    return producers.map(({ producerId, producerEpoch, lastSequence, lastTimestamp, currentTxnStartOffset }) => ({
+    const [producers] = yield* kafka((client) => TransactionAdmin.describeProducers(client, [{ topic, partition }]))
+    return producers!.map(({ producerId, producerEpoch, lastSequence, lastTimestamp, currentTxnStartOffset }) => ({
       producerId,
       producerEpoch,
       lastSequence,

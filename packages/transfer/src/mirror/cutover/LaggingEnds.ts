@@ -1,8 +1,10 @@
 /** Before Kafka 2.2 (KIP-207), a new leader reports an outdated end offset until its followers have fetched. */
+
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readRound } from "@chronik-effect/client/consume/RangeReader.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import * as Effect from "effect/Effect"
 import type { Bounds, ByPartition } from "../source/Bounds.ts"
@@ -17,7 +19,7 @@ export const unconfirmedEnds = Effect.fnUntraced(function* (
   topics: ReadonlyArray<MirroredTopic>,
   bounds: ByPartition<Bounds>
 ): Effect.fn.Return<ReadonlyArray<MirrorReason>, ClientError> {
-  const version = yield* source.atAny((at) => Effect.succeed(Number(at.versionOf(ListOffsetsApi))))
+  const version = yield* source.at(toAny(), (at) => Effect.succeed(Number(at.versionOf(ListOffsetsApi))))
   if (version >= RELIABLE_ENDS_VERSION) return []
   const ranges = topics.flatMap(({ name: topic, sourceId: topicId, partitions: length }) =>
     Array.from({ length }, (_, partition) => {

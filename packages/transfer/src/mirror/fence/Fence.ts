@@ -75,7 +75,7 @@ export function lacksSuperUsers(configs: ReadonlyArray<{ name: string; value: st
 /** Each broker has its own list. One that does not show it may have some, which the cutover reports. */
 const mayHaveSuperUsers = (source: KafkaClient): Effect.Effect<boolean> =>
   source
-    .atAny(() => source.metadata([]))
+    .retry(() => source.metadata([]))
     .pipe(
       Effect.flatMap(({ brokers }) =>
         Effect.forEach(
@@ -107,7 +107,7 @@ export const readFences = Effect.fnUntraced(function* (
 export const isMsk = (source: KafkaClient): Effect.Effect<boolean, ClientError> =>
   Effect.zipWith(
     topicUnlessHidden(source, "__amazon_msk_canary"),
-    source.atAny(() => source.metadata([])),
+    source.retry(() => source.metadata([])),
     (canary, { brokers }) =>
       Boolean(canary?.partitions.length) ||
       brokers.some(({ host }) => /\.kafka[\w.-]*\.amazonaws\.com(\.cn)?$/.test(host))

@@ -7,6 +7,7 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ifOffered, orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import {
   type Acl,
   cliNameOf,
@@ -131,7 +132,7 @@ export const planFence = Effect.fnUntraced(function* (
   const all = yield* ifOffered(
     askingFirst(describeConfigs(source, { kind: "broker", name: `${yield* source.anyNodeId()}` }))
   )
-  const topics = (yield* source.atAny((at) => describeAt(at, names)))
+  const topics = (yield* source.at(toAny(), (at) => describeAt(at, names)))
     .map(({ name, topicAuthorizedOperations: bits }) => ({
       name: name!,
       isRestricted: bits > 0 && ALL_BUT_WRITE.some((operation) => !(bits & (1 << operation)))

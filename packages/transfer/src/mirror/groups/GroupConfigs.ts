@@ -5,6 +5,7 @@ import { brokerError, type ClientError } from "@chronik-effect/client/connection
 import { ifOffered, isRefusal, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import * as Effect from "effect/Effect"
 import { ownConfigs, SET_ON_GROUP } from "../../backup/ShareGroupConfigs.ts"
@@ -28,7 +29,7 @@ export const copyGroupConfigs = Effect.fnUntraced(function* (
     .filter((group) => isShare(group) || group.groupType.toLowerCase() === "consumer")
     .map(({ groupId }) => ({ resourceType: RESOURCE_TYPES.group, resourceName: groupId, configurationKeys: null }))
   if (resources.length === 0) return { differences, problems }
-  const response = yield* source.atAny((at) => ifOffered(at.request(DescribeConfigsApi, { resources })))
+  const response = yield* source.at(toAny(), (at) => ifOffered(at.request(DescribeConfigsApi, { resources })))
   const results = response?.results.filter(({ errorCode }) => !NOT_OFFERED.has(errorCode)) ?? []
   if (results.length < resources.length) differences.push(UNREPORTED)
   const copy = Effect.fnUntraced(function* ({ resourceName: id, errorCode, configs }: (typeof results)[number]) {

@@ -16,6 +16,7 @@ import type { Connection } from "@chronik-effect/client/connection/Connection.ts
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ifOffered, isLacked, isRefusal, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
@@ -63,11 +64,11 @@ export const atGroup = <A>(
   call: (connection: Connection) => Effect.Effect<A, ClientError>
 ): Effect.Effect<A, ClientError> =>
   connection === undefined
-    ? client.atCoordinator(groupId, call)
+    ? client.at(toGroup(groupId), call)
     : Effect.catchIf(
         call(connection),
         ({ retriable }) => retriable,
-        () => client.atCoordinator(groupId, call)
+        () => client.at(toGroup(groupId), call)
       )
 
 export const withOffsets = (

@@ -53,7 +53,7 @@ export const strandedGroups = Effect.fnUntraced(function* (
     if (error !== undefined) return cannotCopy(id, error)
     const here = new Set((yield* readGroup(target, id, [], false)).offsets.map(placeOf))
     const names = [...new Set(offsets.map(({ topic }) => topic))]
-    const copies = names.length === 0 ? [] : (yield* target.atAny(() => target.metadata(names))).topics
+    const copies = names.length === 0 ? [] : (yield* target.retry(() => target.metadata(names))).topics
     if (here.size === 0 && copies.every(({ partitions }) => partitions.length === 0))
       return { _tag: "named-group-without-offsets", group: id }
     const late = offsets.filter((one) => movedId(state, one.topic) !== undefined && !here.has(placeOf(one)))

@@ -6,6 +6,7 @@ import type { Connection } from "@chronik-effect/client/connection/Connection.ts
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
@@ -42,7 +43,7 @@ const mayHaveStopped = Effect.fnUntraced(function* (
 ): Effect.fn.Return<boolean, ClientError> {
   const { groupId, type, members } = group
   if (type !== "consumer") return type === "classic" && members.every((member) => staysAfterShutdown(group, member))
-  const { groups } = yield* source.atCoordinator(groupId, (at) =>
+  const { groups } = yield* source.at(toGroup(groupId), (at) =>
     at.request(ConsumerGroupDescribeApi, { groupIds: [groupId] })
   )
   const epochs = new Map(groups[0]?.members.map(({ memberId, memberEpoch }) => [memberId, memberEpoch]))
@@ -106,7 +107,7 @@ export const removeStoppedMembers = Effect.fnUntraced(function* (
     }
     // Saving first keeps a repeated cutover from trusting the empty group, even if this one is killed.
     const save = group.type === "classic" ? remember(mirror, group) : Effect.void
-    yield* source.atCoordinator(groupId, (at) => Effect.andThen(save, leave(at, group)))
+    yield* source.at(toGroup(groupId), (at) => Effect.andThen(save, leave(at, group)))
     inform(`Removed ${plural(group.members.length, "member")} of group ${groupId} in the source.`)
   }
 })

@@ -177,7 +177,7 @@ export class Copies {
       const due = copies.filter(({ bounds, start, end }) => start < Math.min(bounds?.start ?? 0, end))
       if (due.length === 0) return
       // ListOffsets goes by name, so the start offsets may be those of a recreated topic.
-      const { topics } = yield* source.atAny(() => source.metadata([...new Set(due.map(({ topic }) => topic.name))]))
+      const { topics } = yield* source.retry(() => source.metadata([...new Set(due.map(({ topic }) => topic.name))]))
       const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]))
       const confirmed = due.filter(({ topic }) => ids.get(topic.name) === topic.sourceId)
       // Another command may have copied past a doubt.

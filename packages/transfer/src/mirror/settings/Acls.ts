@@ -104,7 +104,7 @@ export const topicNames = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Record<"mirrored" | "moved" | "present", ReadonlyArray<string>>, ClientError> {
   const read = (client: KafkaClient) =>
     Effect.map(
-      client.atAny(() => client.metadata(null)),
+      client.retry(() => client.metadata(null)),
       (all) => all.topics
     )
   const present = yield* read(mirror.target)

@@ -1,8 +1,10 @@
 /** Tells what the source's clients will notice when they connect to the target. */
+
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { apiName, apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import * as Effect from "effect/Effect"
 import type { Configs } from "../../import/TopicRequests.ts"
 import { naming } from "../state/Entries.ts"
@@ -81,8 +83,8 @@ export function clientChanges(source: Side, target: Side): ReadonlyArray<string>
 }
 
 const readSide = Effect.fnUntraced(function* (client: KafkaClient): Effect.fn.Return<Side, ClientError> {
-  const { clusterId } = yield* client.atAny(() => client.metadata([]))
-  const { offered } = yield* client.atAny(Effect.succeed)
+  const { clusterId } = yield* client.retry(() => client.metadata([]))
+  const { offered } = yield* client.at(toAny(), Effect.succeed)
   return { clusterId, offered, configs: (yield* brokerConfigs(client, yield* client.anyNodeId())) ?? {} }
 })
 

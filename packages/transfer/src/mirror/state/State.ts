@@ -58,7 +58,7 @@ export class MirrorState {
   readonly refresh: Effect.Effect<void, ClientError> = this.#turn.withPermit(
     Effect.gen({ self: this }, function* () {
       const target = this.#target
-      const [topic] = (yield* target.atAny(() => target.metadata([MIRROR_TOPIC]))).topics
+      const [topic] = (yield* target.retry(() => target.metadata([MIRROR_TOPIC]))).topics
       const topicId = topic?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? undefined : topic?.topicId
       if (topicId !== this.#topicId) {
         // A broker that has just started may not know the topic yet, and an empty state would mislead.
@@ -127,7 +127,7 @@ const parseJson = Schema.decodeUnknownOption(Schema.fromJsonString(Schema.Unknow
 const createStateTopic = (target: KafkaClient): Effect.Effect<string, ClientError> =>
   createTopic(target, { name: MIRROR_TOPIC, partitions: 1, configs: CONFIGS }).pipe(
     Effect.catch((error) => (error.code === ErrorCode.TOPIC_ALREADY_EXISTS ? Effect.void : Effect.fail(error))),
-    Effect.andThen(target.atAny(() => target.placement(MIRROR_TOPIC, true))),
+    Effect.andThen(target.retry(() => target.placement(MIRROR_TOPIC, true))),
     Effect.map(({ topicId }) => topicId)
   )
 

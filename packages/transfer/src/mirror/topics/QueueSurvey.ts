@@ -9,6 +9,7 @@ import { companionsOf, type Subscription } from "@chronik-effect/client/jobs/Com
 import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { hasRole, WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import * as Effect from "effect/Effect"
 import { DEAD_LETTER_TOPIC, ownConfigs } from "../../backup/ShareGroupConfigs.ts"
@@ -64,18 +65,18 @@ export class QueueSurvey {
   readonly refresh: Effect.Effect<void, ClientError> = Effect.gen({ self: this }, function* () {
     const { source, target } = this.#clusters
     // Without share groups, there is no queue.
-    if (yield* source.atAny((at) => Effect.succeed(typeof at.versionOf(ShareFetchApi) !== "number"))) return
+    if (yield* source.at(toAny(), (at) => Effect.succeed(typeof at.versionOf(ShareFetchApi) !== "number"))) return
     const { results, failures } = yield* source.atResponding(listAt)
     const listed = results.flat()
     const shares = yield* withOffsets(source, listed.filter(isShare))
     const found = yield* Effect.forEach(shares, (group) => subscriptionsOf(source, group), PIPELINED)
     if (failures.length === 0) this.#subscriptions.clear()
     for (const [at, { groupId }] of shares.entries()) this.#subscriptions.set(groupId, found[at]!)
-    const { topics } = yield* source.atAny(() => source.metadata(null))
+    const { topics } = yield* source.retry(() => source.metadata(null))
     const names = topics.flatMap(({ name, isInternal }) => (name === null || isInternal ? [] : [name]))
     const owners = companionsOf(names, [...this.#subscriptions.values()].flat())
     const related = new Set(names.filter((name) => owners.has(name)).flatMap((name) => [name, ...owners.get(name)!]))
-    const here = related.size === 0 ? [] : (yield* target.atAny(() => target.metadata(null))).topics
+    const here = related.size === 0 ? [] : (yield* target.retry(() => target.metadata(null))).topics
     const present = here.flatMap(({ name }) => (name !== null && related.has(name) ? [name] : []))
     const marks = yield* readConfigs(target, present, [IMPORT_SOURCE])
     const { isMoved } = this.#queues

@@ -8,6 +8,7 @@ import { fewReplicasWarning, hasFewReplicas } from "@chronik-effect/client/healt
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MIRROR_TOPIC, SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
@@ -195,7 +196,7 @@ const lackedPermissions = Effect.fnUntraced(function* (
   names: ReadonlyArray<string>,
   needed: ReadonlyArray<string>
 ): Effect.fn.Return<ReadonlyArray<MirrorReason>, ClientError> {
-  const topics = yield* client.atAny((connection) => describeAt(connection, names))
+  const topics = yield* client.at(toAny(), (connection) => describeAt(connection, names))
   const lacking = topics.flatMap(({ name, errorCode, topicAuthorizedOperations: bits }) => {
     // A topic that the user can see allows at least Describe, so no bits mean that the broker does not report them.
     const lacked = needed.filter(

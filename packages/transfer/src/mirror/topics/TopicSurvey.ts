@@ -83,8 +83,8 @@ export const surveyTopics = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Survey, ClientError> {
   const { source, target, clusterId, state } = mirror
   // The target is read first, so that no copy is newer than what the source reports.
-  const here = yield* target.atAny(() => target.metadata(null))
-  const there = yield* source.atAny(() => source.metadata(null))
+  const here = yield* target.retry(() => target.metadata(null))
+  const there = yield* source.retry(() => source.metadata(null))
   const mistake = wrongSource(here, there, clusterId)
   if (mistake !== undefined) return yield* clientError("unsupported", `${mistake} Check --from and -b.`)
   const described = knownTarget ?? (yield* describeTarget(target, here))

@@ -115,7 +115,7 @@ const adopt = Effect.fnUntraced(function* (
   const source = preparing(clusterId)
   yield* swapImportSources(target, [[name, "", source]])
   // Since the survey, the topic may have got records or partitions, or have been adopted and cut over.
-  const { topicId, partitions } = yield* target.atAny(() => target.placement(name, true))
+  const { topicId, partitions } = yield* target.retry(() => target.placement(name, true))
   const ends = yield* Effect.forEach(
     partitions.keys(),
     (partition) => importedEnd(target, { topic: name, topicId, partition, source }),

@@ -39,7 +39,7 @@ export const topicUnknowns = Effect.fnUntraced(function* (
 ): Effect.fn.Return<ReadonlyArray<MirrorReason>, ClientError> {
   const topics =
     known?.mirrored ??
-    (yield* source.atAny(() => source.metadata(null))).topics.flatMap(({ name, topicId, isInternal, errorCode }) =>
+    (yield* source.retry(() => source.metadata(null))).topics.flatMap(({ name, topicId, isInternal, errorCode }) =>
       name !== null && !isInternal && !errorCode && wantsTopic(name, false) ? { name, sourceId: topicId } : []
     )
   const names = topics.map(({ name }) => name)

@@ -1,9 +1,11 @@
 /** Moves running clients to the target, while processes on both sides are killed. */
+
 import assert from "node:assert/strict"
 import { setTimeout as pause } from "node:timers/promises"
 import { RESOURCE_TYPES } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
 import { Effect } from "effect"
 import type { Settings } from "../../../../../test/kafka/Launcher.ts"
@@ -25,7 +27,7 @@ const replaceConfigs = async ({ bootstrap }: Cluster, topic: string, settings: S
   const configs = Object.entries(settings).map(([name, value]) => ({ name, value }))
   const resources = [{ resourceType: RESOURCE_TYPES.topic, resourceName: topic, configs }]
   const { responses } = await makeKafkaClient({ bootstrap }).pipe(
-    Effect.flatMap((client) => client.atAny((at) => at.request(AlterConfigsApi, { resources }))),
+    Effect.flatMap((client) => client.at(toAny(), (at) => at.request(AlterConfigsApi, { resources }))),
     Effect.scoped,
     Effect.runPromise
   )
