@@ -152,7 +152,9 @@ describe("with Apache Kafka", () => {
   it("finds the producer that blocks a consumer group, if it may", () => {
     const activeProducers = [50, 10].map((offset) => ({ producerId: offset + 1, currentTxnStartOffset: offset }))
     const producers = (errorCode: number, active = activeProducers) =>
-      on(DescribeProducersApi, () => ({ topics: [{ partitions: [{ errorCode, activeProducers: active }] }] }))
+      on(DescribeProducersApi, () => ({
+        topics: [{ name: "t", partitions: [{ errorCode, activeProducers: active }] }]
+      }))
     expect(statesOf(diagnose([logs(10), producers(0)], [at(0)]))).toEqual([{ ...BLOCKED, producerId: 11 }])
     for (const unknown of [producers(DENIED), producers(0, [])])
       expect(statesOf(diagnose([logs(10), unknown], [at(0)]))).toStrictEqual([BLOCKED])
@@ -167,9 +169,8 @@ describe("with Apache Kafka", () => {
       on(DescribeProducersApi, () => ({}))
     ]
     const played = diagnose(handlers, positions, { members: [{ ...MEMBER, assignment: positions.slice(1) }] })
-    expect(requestsOf(played, DescribeProducersApi).map(({ topics }) => topics[0]!.partitionIndexes[0])).toEqual(
-      positions.slice(1, 21).map(({ partition }) => partition)
-    )
+    const asked = requestsOf(played, DescribeProducersApi).flatMap(({ topics }) => topics[0]!.partitionIndexes)
+    expect(asked.sort((a, b) => a - b)).toEqual(positions.slice(1, 21).map(({ partition }) => partition))
   })
 })
 
