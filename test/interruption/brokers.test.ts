@@ -39,6 +39,7 @@ const BROKER_CASES: Cases<TestBroker> = {
   "group.waitUntilCaughtUp": (kit) => kit.group("billing").waitUntilCaughtUp(FOREVER),
   "group.waitUntilRebalancing": (kit) => kit.group("billing").waitUntilRebalancing(FOREVER),
   "group.waitForDeliveries": (kit) => kit.group("billing").waitForDeliveries({ inFlight: 1 }, FOREVER),
+  "group.redeliver": (kit) => kit.group("billing").redeliver(FOREVER),
   "group.evict": (kit) => kit.group("billing").evict(),
   "group.lag": (kit) => kit.group("billing").lag(),
   "group.deliveries": (kit) => kit.group("billing").deliveries(),

@@ -4,7 +4,7 @@
  * ```ts
  * import { startBroker } from "chronik-effect/testing"
  * await using broker = await startBroker({ partitions: 3 })
- * const kafka = new Kafka({ brokers: [broker.bootstrap] })
+ * const producer = new Producer({ clientId: "shop", bootstrapBrokers: broker.brokers })
  * ```
  * The broker accepts clients once the promise resolves. By default it keeps its data in memory, logs nothing, and
  * leaves nothing behind when it is closed. Any number of brokers can run at once, each on its own port.
@@ -32,7 +32,9 @@ export type {
   GroupDescription,
   GroupMember,
   GroupPartition,
-  ReadyOptions
+  ReadyOptions,
+  RedeliveredRecord,
+  RedeliverOptions
 } from "./api/Group.ts"
 export type { Kit } from "./api/Kit.ts"
 export { connectBroker, startCluster } from "./api/OnDemand.ts"

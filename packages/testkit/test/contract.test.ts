@@ -338,6 +338,16 @@ function groupTests(): void {
     await Promise.all(writes)
   })
 
+  test("gets a record again", async () => {
+    const { seen } = await consumerOf(broker)
+    await broker.group("billing").waitUntilReady()
+    const written = broker.produce("orders", [{ value: "book" }, { value: "lamp" }])
+    expect(await broker.group("billing").redeliver()).toEqual([{ topic: "orders", partition: 0, offset: 1 }])
+    expect(seen).toEqual(["book", "lamp", "lamp"])
+    await expect(broker.group("billing").redeliver({ offset: 2 })).rejects.toThrow("no record with offset 2")
+    await written
+  })
+
   test("says that it does not exist", async () => {
     const group = broker.group("absent")
     await expect(group.lag()).rejects.toThrow('"absent"')

@@ -333,6 +333,25 @@ export const WaitUntilCaughtUp = Rpc.make("WaitUntilCaughtUp", {
   error: WaitError
 })
 
+/**
+ * Makes a running consumer get records again, as after a crash before its commit. Waits until the group has caught up,
+ * and then until it has fetched and committed them again. Returns the first such record of each partition.
+ */
+export const Redeliver = Rpc.make("Redeliver", {
+  payload: {
+    group: Schema.String,
+    /** Default: all of the group's topics. */
+    topic: Schema.optional(Schema.String),
+    /** Default: all partitions. */
+    partition: Schema.optional(Schema.Int),
+    /** The first record to deliver again. Default: each partition's last record. */
+    offset: Schema.optional(Schema.Int),
+    ...waiting
+  },
+  success: Schema.Array(Schema.Struct({ topic: Schema.String, partition: Schema.Int, offset: Schema.Int })),
+  error: WaitError
+})
+
 /** Returns the number of records that a group has yet to process and commit. */
 export const GroupLag = Rpc.make("GroupLag", {
   payload: { group: Schema.String },
@@ -372,6 +391,7 @@ export class TestingRpcs extends TestingViews.add(
   VerifyFaults,
   WaitForHits,
   Evict,
+  Redeliver,
   DisconnectAll,
   Reset,
   Restart,

@@ -8,6 +8,7 @@ import { callClient } from "../harness/KitClient.ts"
 import { commitBeyondEnd } from "../operations/GroupMistakes.ts"
 import { requireGroup, totalDeliveries, totalLag } from "../operations/Groups.ts"
 import { waitForDeliveries, waitUntilCaughtUp, waitUntilReady, waitUntilRebalancing } from "../operations/GroupWaits.ts"
+import { redeliver } from "../operations/Redelivery.ts"
 import { dueDelayedJobs, pendingRetries } from "../operations/Retries.ts"
 import { duration } from "../rules/Duration.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
@@ -24,6 +25,21 @@ export interface ReadyOptions extends WaitOptions {
 export interface CaughtUpOptions extends WaitOptions {
   /** Waits only for this topic, which the group must read. Default: all of the group's topics. */
   readonly topic?: string
+}
+
+export interface RedeliverOptions extends WaitOptions {
+  /** Default: all of the group's topics. */
+  readonly topic?: string
+  /** Default: all partitions. */
+  readonly partition?: number
+  /** The first record to deliver again. The later ones of its partition follow. Default: each partition's last record. */
+  readonly offset?: number
+}
+
+export interface RedeliveredRecord {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
 }
 
 export interface GroupMember {
@@ -94,10 +110,22 @@ export interface Group {
    * Returns their member ids.
    */
   readonly evict: (member?: string) => Promise<Array<string>>
+  /**
+   * Makes a running consumer get records again, as after a crash before its commit. Waits until the group has caught
+   * up, and then until it has fetched and committed them again. Returns the first such record of each partition.
+   * `timeout` limits each of the two waits. Its default is at least 15 seconds, which covers a client's default timers.
+   */
+  readonly redeliver: (options?: RedeliverOptions) => Promise<Array<RedeliveredRecord>>
 }
 
 const WAIT: Checks<Omit<WaitOptions, "signal">> = { timeout: duration }
 const READY: Checks<Omit<ReadyOptions, "signal">> = { members: integer(1), ...WAIT }
+const REDELIVER: Checks<Omit<RedeliverOptions, "signal">> = {
+  topic: text,
+  partition: integer(0),
+  offset: integer(0),
+  ...WAIT
+}
 
 /** Waits until the group has caught up. Prints and returns the warnings. */
 export async function caughtUp(harness: Harness, id: string, options: CaughtUpOptions): Promise<ReadonlyArray<string>> {
@@ -124,6 +152,10 @@ export function groupOf(harness: Harness, id: string): Group {
     evict: kitCall(harness, (member) => {
       if (member !== undefined) checkArgument("evict()", "member", member, text)
       return evictMembers(harness, id, member)
+    }),
+    redeliver: kitCall(harness, (options = {}) => {
+      checkArgument("redeliver()", "options", options, fields(REDELIVER))
+      return redeliver(harness, id, options, timeoutMsOf(options))
     }),
     lag: kitCall(harness, async () => {
       const view = await requireGroup(harness, id)

@@ -99,6 +99,11 @@ export async function connect(options: AdminOptions): Promise<RemoteBroker> {
         await waitUntilCaughtUp({ ...given(how), group })
         await printWarnings(api)
       }),
+      redeliver: call(async (how) => {
+        const redeliver = inCall(api.redeliver)
+        await writes.take(async () => {})
+        return [...(await redeliver({ ...given(how), group }))]
+      }),
       waitForDeliveries: call((counts, how) => api.waitForDeliveries({ ...given(how), group, counts })),
       deliveries: call(() => api.groupDeliveries({ group })),
       lag: call(async () => (await api.groupLag({ group })).lag),

@@ -36,6 +36,7 @@ import { durationMs } from "../rules/Duration.ts"
 import type { FaultRule } from "../rules/FaultRule.ts"
 import type { LoggedRequest } from "../rules/LoggedRequest.ts"
 import { checkRule, errorName } from "../rules/RuleChecks.ts"
+import type { RedeliverOptions } from "./Group.ts"
 import { caughtUp } from "./Group.ts"
 import { makeKit } from "./KitParts.ts"
 import { produceInOrder } from "./Produce.ts"
@@ -238,6 +239,8 @@ const handlersOf = (node: TestNode) => {
       waiting(timeout, (options) =>
         caughtUp(harness, kit.group(group).id, topic === undefined ? options : { topic, ...options }).then(keep)
       ),
+    Redeliver: ({ group, timeout, ...choice }) =>
+      waiting(timeout, (options) => kit.group(group).redeliver({ ...(choice as RedeliverOptions), ...options })),
     WaitForDeliveries: ({ group, counts, timeout }) =>
       waiting(timeout, (options) => kit.group(group).waitForDeliveries(counts, options)),
     GroupDeliveries: ({ group }) => attempt(() => kit.group(group).deliveries()),

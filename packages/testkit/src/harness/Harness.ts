@@ -11,6 +11,7 @@ import { callerSignal } from "./CallerSignal.ts"
 import { watchClaims } from "./ClaimWatch.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import { Clock } from "./Clock.ts"
+import type { Detour } from "./Detours.ts"
 import { FaultTable } from "./FaultTable.ts"
 import { skipProducerIds } from "./IssuedIds.ts"
 import { watchJobFailures } from "./JobFailures.ts"
@@ -41,6 +42,7 @@ export class Harness {
   /** The clients' open connections that have sent a request. */
   readonly connections: Set<ClientConnection> = new Set()
   readonly claims: Claims = new Claims()
+  readonly detours: Set<Detour> = new Set()
   /** The group of each queue worker by its member id. A worker stays here, because its hooks can outlast its membership. */
   readonly workers: Map<unknown, string> = new Map()
   /** A summary of each distinct failure, by group, in the order of their last occurrences. */

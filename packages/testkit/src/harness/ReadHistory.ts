@@ -26,6 +26,9 @@ type Fact =
   /** A client has looked up the end of a partition. Otherwise only a seek can have skipped records. */
   | readonly ["asked for latest", topic: string, partition: number]
   | readonly ["auto-created", topic: string]
+  /** A client has asked for a group's committed offsets. */
+  | readonly ["reads commits", group: string, clientId: string]
+  | readonly ["is platformatic", clientId: string]
 
 /** The oldest facts are forgotten first. */
 const FACTS_MAX = 200_000
@@ -71,6 +74,7 @@ export function noteLeave(harness: Harness, group: string): void {
 }
 
 export const HISTORY_APIS: ReadonlySet<string> = new Set([
+  "ApiVersions",
   "Metadata",
   "ListOffsets",
   "OffsetCommit",
@@ -81,6 +85,10 @@ export const HISTORY_APIS: ReadonlySet<string> = new Set([
 
 export function noteHistory(harness: Harness, image: MetadataImage, logged: LoggedRequest): void {
   const { group = "" } = logged
+  const clientId = logged.clientId ?? ""
+  if (logged.api === "ApiVersions" && logged.request.clientSoftwareName === "platformatic-kafka") {
+    remember(harness, ["is platformatic", clientId])
+  }
   if (logged.api === "Metadata" && logged.request.allowAutoTopicCreation) {
     for (const topic of logged.topics) if (image.topic(topic) === undefined) remember(harness, ["auto-created", topic])
   }
@@ -107,6 +115,7 @@ export function noteHistory(harness: Harness, image: MetadataImage, logged: Logg
   }
   if (logged.api !== "OffsetFetch" || logged.response === undefined) return
   for (const { groupId, topics } of [{ groupId: group, ...logged.response }, ...logged.response.groups]) {
+    remember(harness, ["reads commits", groupId, clientId])
     for (const topic of topics) {
       const topicId = image.topic(topic.name)?.topicId ?? ("topicId" in topic ? topic.topicId : "")
       for (const { partitionIndex, committedOffset } of topic.partitions) {

@@ -170,6 +170,11 @@ export class Claims {
     return { hasFetched, rivals: hasFetched ? [] : others.map((other) => other.member) }
   }
 
+  /** Returns the groups in which a member with this client id is assigned a partition. */
+  groupsAt(clientId: string, partition: TopicPartition): ReadonlyArray<string> {
+    return [...(this.#claims.get(claimKey(clientId, partition))?.keys() ?? [])]
+  }
+
   /** Returns the lowest offset at which a member of the group began to read a partition. */
   start(group: string, topicId: string, partition: number): number | undefined {
     return this.#starts.get(startKey(group, topicId, partition))
