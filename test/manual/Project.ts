@@ -5,7 +5,7 @@ import { environment, REPOSITORY } from "../install/InstallEnvironment.ts"
 import { makeModuleFolder, NODE } from "../releases/Project.ts"
 import { DEFAULT_PORTS, type PortMap, replacePorts } from "./PagePorts.ts"
 
-export const PACKED = ["package.json", "packages/cli/bin", "packages/cli/dist", "deploy", "monitoring"]
+export const PACKED = ["package.json", "packages/cli/bin", "packages/cli/dist", "deploy", "monitoring", "examples/src"]
 const LIBRARIES = ["kafkajs", "@platformatic", "vitest", "effect", "@effect", "@types", ".bin/vitest", ".bin/tsc"]
 /** Only catches hangs. */
 export const LIMIT_MS: number = Number(process.env.MANUAL_LIMIT_SECONDS ?? 90) * 1_000

@@ -55,6 +55,12 @@ describe("the documentation", () => {
     expect(pages.flatMap((page) => earlierBuilds(read(page)).map((words) => `${page}: ${words}`))).toEqual([])
   })
 
+  it("has programs for KafkaJS only in the guide on leaving it", () => {
+    const usesKafkaJs = (page: string) =>
+      (read(page).match(/^ *```\w+\n[\s\S]*?^ *```$/gm) ?? []).some((code) => /["']kafkajs["']|new Kafka\(/.test(code))
+    expect(PAGES.filter(usesKafkaJs)).toEqual(["docs/leaving-kafkajs.md"])
+  })
+
   it("links to the index from the README", () => {
     expect(pagesLinkedFrom("README.md")).toContain(INDEX)
   })

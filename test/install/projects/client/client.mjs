@@ -1,4 +1,5 @@
-import { Consumer, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka"
+import { Producer, stringSerializers } from "@platformatic/kafka"
+import { eachMessage } from "./eachMessage.mts"
 
 const client = { clientId: "shop", bootstrapBrokers: [process.argv[2] ?? "127.0.0.1:9092"] }
 
@@ -6,10 +7,12 @@ const producer = new Producer({ ...client, serializers: stringSerializers, idemp
 await producer.send({ messages: [{ topic: "orders", key: "carol", value: "chair" }] })
 await producer.close()
 
-const consumer = new Consumer({ ...client, deserializers: stringDeserializers, groupId: "billing" })
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(signal, () => consumer.close(true))
-const start = { mode: "committed", fallbackMode: "earliest" }
-for await (const order of await consumer.consume({ topics: ["orders"], ...start, autocommit: false })) {
-  console.log(`${order.key} ordered a ${order.value}`)
-  await order.commit()
-}
+const stopping = new AbortController()
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(signal, () => stopping.abort())
+await eachMessage({
+  ...client,
+  groupId: "billing",
+  topics: ["orders"],
+  handle: (order) => console.log(`${order.key} ordered a ${order.value}`),
+  signal: stopping.signal
+})
