@@ -182,7 +182,7 @@ async function runIn<A>(
 
 function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
   const kept = new KeptTopics(client)
-  const producer = new BatchingProducer(client, scope, (topic) => kept.renew(topic))
+  const producer = new BatchingProducer(client, scope, { jobs: true, beforeWrite: (topic) => kept.renew(topic) })
   const delays = new Delays(client, producer, scope)
   const watch = new TopicLookups(client, scope)
   const workers = new Set<Worker>()

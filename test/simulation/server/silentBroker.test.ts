@@ -79,7 +79,7 @@ class Application {
   #send(client: KafkaClient): Effect.Effect<unknown, unknown, Scope.Scope> {
     return Effect.gen({ self: this }, function* () {
       const scope = yield* Effect.scope
-      const producer = new BatchingProducer(client, scope)
+      const producer = new BatchingProducer(client, scope, { jobs: true })
       const mover = { client, producer, arrivals: new Arrivals(client, scope), destination: TOPIC }
       yield* Effect.forkScoped(runMover({ ...mover, onError: this.#onError }, Deferred.makeUnsafe()))
       for (let turn = 0; ; turn++) {

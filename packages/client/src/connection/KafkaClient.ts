@@ -78,9 +78,10 @@ export class KafkaClient {
   readonly scope: Scope.Scope
   /** A connection to any broker that responds. The error is not retriable if no broker has ever responded. */
   readonly any: Effect.Effect<Connection, ClientError>
+  /** Tells the user, once, that a call keeps failing. */
+  readonly onWaiting: ((error: ClientError) => void) | undefined
   private readonly bootstrap: ReadonlyArray<Address>
   private readonly leaveOutAfterMs: number | undefined
-  private readonly onWaiting: ((error: ClientError) => void) | undefined
   private readonly transport: Pick<ConnectionOptions, "login" | "tls" | "connect" | "passesPrivateCalls">
   private readonly pool: BrokerPool
   private readonly cluster: KnownCluster

@@ -70,7 +70,7 @@ export class RedriveShell {
     this.#log = redriveLogOf(task.group.name)
     this.#machine = new RedriveMachine(task.ranges, makeUuid(runtime.randomBytes(16)), task.action === "discard")
     this.#reader = new RoundReader(client, task.group, task.action)
-    this.#producer = new BatchingProducer(client, scope)
+    this.#producer = new BatchingProducer(client, scope, { jobs: true })
   }
 
   readonly run: Effect.Effect<Redriven, ClientError> = Effect.gen({ self: this }, function* () {

@@ -1,380 +1,319 @@
 /**
- * An idempotent producer that takes single records. It assigns a topic's records to partitions in the order of the calls.
- * Each partition is then sent in rounds of its own: the records that arrive during one round form the batches of the
- * next, so no record waits for a timer, or for another partition.
+ * The producer. It takes single records of any topics, and sends those of one turn of the event loop together, in one
+ * request per leader. No record waits for a timer, or for another leader.
  *
- * A withdrawn record is left out of every batch that the broker cannot have yet. If a batch may be stored, a retry must
- * repeat it unchanged. It is retried while any of its records is wanted, and otherwise given up with its producer id.
+ * `Lane.ts` has the rules for order, retries and withdrawals. This file is the shell: one fiber, which runs while any
+ * record waits, takes a step after each turn in which something has happened.
  */
 
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { onTopic } from "@chronik-effect/core/security/Denial.ts"
-import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
-import * as Deferred from "effect/Deferred"
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
+import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
-import { creatingOnDemand, needing } from "../admin/Denials.ts"
-import { brokerError, type ClientError, clientError, notRetriable } from "../connection/ClientError.ts"
-import type { KafkaClient, TopicMetadata } from "../connection/KafkaClient.ts"
-import { SILENT_MS } from "../connection/Silence.ts"
-import { makeProducer, type Producer } from "./Produce.ts"
-import { NextRound, WITHDRAWN, type Withdrawable, Withdrawals } from "./Withdrawals.ts"
+import { explainDenial } from "../admin/Denials.ts"
+import { type ClientError, clientError, lacksOf, withLacks } from "../connection/ClientError.ts"
+import { keyOf } from "../connection/ClientOptions.ts"
+import { type KafkaClient, noLeader, type Placements } from "../connection/KafkaClient.ts"
+import { notPlaced } from "../connection/Leaders.ts"
+import { partitionsOf } from "../connection/Placements.ts"
+import { RetryMsMax } from "../connection/Retry.ts"
+import type { Lane, Moment, Outcome } from "./Lane.ts"
+import { LeaderLink, type LinkHost } from "./LeaderLink.ts"
+import { type BeforeWrite, type LookupHost, lookUp, recover } from "./Lookups.ts"
+import { type Pending, type SendOptions, type Stored, sizeOf } from "./Pending.ts"
+import { type Acks, initProducerId, type ProducerIdentity } from "./Produce.ts"
+import { Route, type RouteRules } from "./Route.ts"
+import type { Verdict } from "./Verdicts.ts"
+import { Withdrawals } from "./Withdrawals.ts"
 
-export interface Stored {
-  readonly partition: number
-  readonly offset: number
-  /** -1 unless the topic uses LogAppendTime. */
-  readonly appendTimeMs: number
+export { ensureTopic } from "./EnsureTopic.ts"
+export { type Pending, type SendOptions, type Stored, sizeOf }
+
+export interface ProducerOptions {
+  /** For job topics: batches are small, records without a key take turns, and a missing topic becomes a job topic. */
+  readonly jobs?: boolean
+  readonly beforeWrite?: BeforeWrite
+  /** Default: -1 (all in-sync replicas). */
+  readonly acks?: Acks | undefined
+  /** Default: true with acks=-1. Otherwise a retry can store a batch twice, and a partition has one batch in flight. */
+  readonly idempotent?: boolean | undefined
+  readonly codec?: Codec | undefined
+  /** The limit of a batch with several records, by `Pending.bytes`. */
+  readonly batchBytesMax?: number
+  /** The rejections after which a batch is sent again in parts, so that only the cause fails. Default: both. */
+  readonly splits?: ReadonlyArray<Extract<Verdict, "too large" | "invalid">>
+  /** Default: 64 MiB. */
+  readonly recordBytesMax?: number
 }
 
-export interface SendOptions {
-  readonly partition?: number | undefined
-  /** With false, a missing topic is an error even if the broker would create it. */
-  readonly create?: boolean
-  /** Compresses a record that is too large otherwise. */
-  readonly compress?: boolean
-}
-
-/** A record that waits for its batch. */
-export interface Pending extends SendOptions, Withdrawable {
-  /** Read for each try, so it can be built on demand. */
-  readonly record: RecordInput
-  readonly key: RecordInput["key"]
-  readonly bytes: number
-  /** Called exactly once, also if the record is withdrawn. */
-  settle(result: Exit.Exit<Stored, ClientError>): void
-  /** Called if the record is too large. Returns whether it is smaller now. */
-  shrink?(): boolean
-}
-
-/** Forgets its record once that is settled, so that a large round frees its memory as it goes. */
-class Slot implements Withdrawable {
-  pending: Pending | undefined
-
-  constructor(pending: Pending) {
-    this.pending = pending
-  }
-
-  get isWithdrawn(): boolean {
-    return this.pending?.isWithdrawn ?? true
-  }
-}
-
-/** A partition that is being sent. It has one round in flight, which keeps its records in order. */
-interface Lane {
-  readonly waiting: NextRound<Slot>
-  topicId: string
-  /** When the batch in flight, or the one before it, was sent. */
-  sentAtMs: number
-  fiber?: Fiber.Fiber<void>
-}
-
-/** Batches are small because a share fetch gets the whole batch, even for one record. */
-const BATCH_BYTES_MAX = 32 * 1024
+/** Half of the brokers' default limit. */
+export const BATCH_BYTES_MAX: number = 512 * 1024
+/** A share fetch gets the whole batch, even for one record. */
+const JOB_BATCH_BYTES_MAX = 32 * 1024
 /** For a caller that names the partition, as in a wait topic, which is read in order. */
-const ORDERED_BATCH_BYTES_MAX = 128 * 1024
-const RECORD_BYTES_MAX = 64 * 1024 * 1024
-const AT_ONCE = { startImmediately: true }
-const RECORD_OVERHEAD_BYTES = 64
-const SLOW_SEND_MS = 250
-const METADATA_AGE_MS_MAX = 30_000
-/** About three seconds of retries. Kafka reports a topic as unknown while it creates it. */
-const UNKNOWN_TOPIC_TRIES = 10
+const ORDERED_JOB_BATCH_BYTES_MAX = 128 * 1024
+const MIB = 1024 * 1024
 
-export const sizeOf = ({ key, value, headers = [] }: RecordInput): number =>
-  headers.reduce(
-    (sum, header) => sum + header.key.length + (header.value?.length ?? 0),
-    RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
-  )
-
-/** Returns a topic's current metadata. If it is configured to, the broker creates a missing one as a job topic. */
-export const ensureTopic = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  name: string,
-  create = true
-): Effect.fn.Return<TopicMetadata, ClientError> {
-  let tries = 0
-  return yield* client
-    .atAny(() =>
-      Effect.flatMap(client.metadata([name], create, create), ({ topics: [topic] }) => {
-        if (topic?.errorCode === ErrorCode.NONE) return Effect.succeed(topic)
-        const code = topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-        if (code === ErrorCode.INVALID_TOPIC_EXCEPTION) {
-          const advice = /^(?!\.\.?$)[\w.-]{1,249}$/.test(name)
-            ? 'it collides with a topic whose name differs only in "." and "_". Use that topic, or another name.'
-            : 'use up to 249 ASCII letters, digits, ".", "_" and "-".'
-          return brokerError(code, `Topic ${name}`, advice)
-        }
-        if (code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return brokerError(code, `Topic ${name}`)
-        const error = brokerError(code, `Topic ${name}`, "it was not created automatically. Create the topic first.")
-        return ++tries < UNKNOWN_TOPIC_TRIES ? error : notRetriable(error)
-      })
-    )
-    .pipe(creatingOnDemand(client, name))
-})
-
-const mayCreate = (slots: ReadonlyArray<Slot>): boolean =>
-  slots.some((slot) => !slot.isWithdrawn && slot.pending!.create !== false)
-
-const isAnyWanted = (slots: ReadonlyArray<Slot>): boolean => slots.some((slot) => !slot.isWithdrawn)
-
-function settle(slot: Slot, result: Exit.Exit<Stored, ClientError>): void {
-  const { pending } = slot
-  slot.pending = undefined
-  pending?.settle(result)
+function rulesOf(options: ProducerOptions): RouteRules {
+  const { jobs = false, acks = -1, idempotent = true, batchBytesMax = BATCH_BYTES_MAX } = options
+  return {
+    isIdempotent: idempotent && acks === -1,
+    isSticky: !jobs,
+    batchBytesMax: jobs
+      ? ({ partition }) => (partition === undefined ? JOB_BATCH_BYTES_MAX : ORDERED_JOB_BATCH_BYTES_MAX)
+      : () => batchBytesMax,
+    codec: options.codec ?? Codec.NONE,
+    compress,
+    splits: options.splits ?? ["too large", "invalid"]
+  }
 }
-
-/** Settles the withdrawn records, and returns those that still wait. */
-const wantedOf = (slots: ReadonlyArray<Slot>): Array<Slot> =>
-  slots.filter((slot) => {
-    if (slot.isWithdrawn) settle(slot, Exit.fail(WITHDRAWN))
-    return slot.pending !== undefined
-  })
-
-/** Runs `send`, and passes its failure to the records that it has not stored. */
-const orFail = (slots: ReadonlyArray<Slot>, send: Effect.Effect<void, ClientError>): Effect.Effect<void> =>
-  Effect.catchCause(send, (cause) =>
-    Effect.sync(() => {
-      for (const slot of slots) settle(slot, Exit.failCause(cause))
-    })
-  )
-
-/** Runs for each topic that the producer may create, whenever it has new metadata of it. A failure fails the records. */
-type BeforeWrite = (topic: TopicMetadata) => Effect.Effect<unknown, ClientError>
 
 export class BatchingProducer {
   /** The owner of a `Pending` notes here that it is withdrawn. */
-  readonly withdrawals: Withdrawals = new Withdrawals()
+  readonly withdrawals: Withdrawals = new Withdrawals(() => this.#wake.openUnsafe())
   readonly #client: KafkaClient
   readonly #scope: Scope.Scope
-  /** The records that wait for their topic's metadata. */
-  readonly #rounds = new Map<string, NextRound<Slot>>()
-  /** By topic and partition. */
-  readonly #lanes = new Map<string, Map<number, Lane>>()
-  readonly #topics = new Map<string, { refreshAtMs: number; turn: number; topicId?: string }>()
-  readonly #beforeWrite: BeforeWrite | undefined
-  #current: Producer | undefined
+  readonly #rules: RouteRules
+  readonly #recordBytesMax: number
+  readonly #host: LinkHost & LookupHost
+  readonly #routes = new Map<string, Route>()
+  /** The routes that have records. */
+  readonly #busy = new Set<Route>()
+  /** By address, and by node id for the brokers that the client lists. */
+  readonly #links = new Map<string, LeaderLink>()
+  #leaders = { of: [] as Placements["brokers"], links: new Map<number, LeaderLink>() }
+  readonly #outcomes: Array<Outcome> = []
+  readonly #wake = Latch.makeUnsafe()
+  /** The services of the caller whose record has started the fiber. */
+  #context: Context.Context<never> = Context.empty()
+  #isRunning = false
+  #isSettling = false
+  #isRecovering = false
+  #identity: ProducerIdentity | "requested" | undefined
 
   /** A send that is pending when `scope` closes never completes. */
-  constructor(client: KafkaClient, scope: Scope.Scope, beforeWrite?: BeforeWrite) {
+  constructor(client: KafkaClient, scope: Scope.Scope, options: ProducerOptions = {}) {
     this.#client = client
-    this.#beforeWrite = beforeWrite
     this.#scope = scope
+    this.#rules = rulesOf(options)
+    this.#recordBytesMax = options.recordBytesMax ?? 64 * MIB
+    this.#host = {
+      client,
+      acks: options.acks ?? -1,
+      jobs: options.jobs ?? false,
+      beforeWrite: options.beforeWrite,
+      withdrawals: this.withdrawals,
+      lastWrites: new WeakMap(),
+      moment: () => this.#moment(),
+      fork: (task) => this.#fork(task),
+      changed: () => this.#changed(),
+      onDefect: (lane, defect) => this.#die(lane.takeWaiting(), Cause.die(defect)),
+      onRecreated: () => this.#dropIdentity(),
+      topicIdOf: (lane) => {
+        const route = this.#routes.get(lane.topic)!
+        return route.isDoubtful || !route.busy.has(lane) ? undefined : route.metadata!.topicId
+      }
+    }
   }
 
   /**
-   * Completes when the record is committed. Records with the same key are stored in the order of the calls. Any number
-   * can wait while the broker makes progress. If a batch times out, the rest of its partition's round fails with it.
+   * Completes when the record is committed. The records of a partition are stored in the order of the calls. Any number
+   * can wait while the broker makes progress. If a batch fails, the records that wait for its partition fail with it.
    * An interruption withdraws the record.
    */
   send(topic: string, record: RecordInput, options?: SendOptions): Effect.Effect<Stored, ClientError> {
-    return Effect.suspend(() => {
-      const stored = Deferred.makeUnsafe<Stored, ClientError>()
-      const pending = {
-        ...options,
-        record,
-        key: record.key,
-        bytes: sizeOf(record),
-        isWithdrawn: false,
-        settle: (result: Exit.Exit<Stored, ClientError>) => Deferred.doneUnsafe(stored, result)
-      }
-      const withdraw = Effect.sync(() => {
-        pending.isWithdrawn = true
-        this.withdrawals.note()
+    return Effect.withFiber(({ context }) =>
+      Effect.callback<Stored, ClientError>((settle) => {
+        const { partition, create, compress } = options ?? {}
+        const { key } = record
+        const pending = { record, key, bytes: sizeOf(record), partition, create, compress, isWithdrawn: false, settle }
+        this.enqueue(topic, pending, context)
+        return Effect.sync(() => {
+          pending.isWithdrawn = true
+          this.withdrawals.note()
+        })
       })
-      // An interruption between adding the first record and starting its rounds would stall the topic for good.
-      const added = Effect.uninterruptible(Effect.suspend(() => this.#add(topic, pending) ?? Effect.void))
-      return Effect.onInterrupt(Effect.andThen(added, Deferred.await(stored)), () => withdraw)
-    })
+    )
   }
 
-  /** Like `send`, for a caller without a fiber. */
-  enqueue(topic: string, pending: Pending): void {
-    const drain = this.#add(topic, pending)
-    if (drain !== undefined) Effect.runFork(drain)
-  }
-
-  /** Returns the effect that starts the topic's rounds, unless they are running. */
-  #add(topic: string, pending: Pending): Effect.Effect<unknown> | undefined {
-    if (pending.bytes > RECORD_BYTES_MAX) {
-      const message = `Cannot send to ${topic}: the record has more than 64 MiB. Send a smaller one.`
-      pending.settle(Exit.fail(clientError("unsupported", message)))
-      return undefined
+  /** Like `send`, for a caller without a fiber. `context` has its clock and scheduler, if those are not the default. */
+  enqueue(topic: string, pending: Pending, context?: Context.Context<never>): void {
+    if (pending.bytes > this.#recordBytesMax) {
+      const message = `Cannot send to ${topic}: the record has more than ${this.#recordBytesMax / MIB} MiB. Send a smaller one.`
+      return pending.settle(Exit.fail(clientError("unsupported", message)))
     }
-    const round = this.#rounds.get(topic) ?? new NextRound(wantedOf)
-    round.add(new Slot(pending))
-    if (this.#rounds.has(topic)) return undefined
-    this.#rounds.set(topic, round)
-    return Effect.forkIn(this.#drain(topic, round), this.#scope)
-  }
-
-  #drain(topic: string, waiting: NextRound<Slot>): Effect.Effect<void> {
-    return Effect.gen({ self: this }, function* () {
-      while (!waiting.isEmpty) {
-        const round = waiting.take()
-        if (round.length > 0) yield* orFail(round, this.#assign(topic, round))
-      }
-      this.#rounds.delete(topic)
+    const route = this.#routes.get(topic) ?? this.#addRoute(topic)
+    route.intake.add(pending)
+    this.#busy.add(route)
+    this.#wake.openUnsafe()
+    if (this.#isRunning) return
+    this.#isRunning = true
+    this.#context = context ?? Context.empty()
+    this.#fork(this.#run, () => {
+      this.#isRunning = false
     })
   }
 
-  readonly #producer: Effect.Effect<Producer, ClientError> = Effect.gen({ self: this }, function* () {
-    this.#current ??= yield* makeProducer(this.#client, { idempotent: true })
-    return this.#current
+  #addRoute(topic: string): Route {
+    const route = new Route(topic, runtime.randomBytes(1)[0]!, this.#rules, (outcome) => this.#outcomes.push(outcome))
+    this.#routes.set(topic, route)
+    return route
+  }
+
+  readonly #run: Effect.Effect<void> = Effect.flatMap(Effect.andThen(this.#wake.await, Effect.yieldNow), () => {
+    this.#wake.closeUnsafe()
+    this.#step()
+    this.#settle()
+    return this.#busy.size > 0 ? this.#run : Effect.void
   })
 
-  /** Passes records to the lanes of their partitions. `isReturned` is true for those from the lane of a deleted topic. */
-  #assign(topic: string, round: ReadonlyArray<Slot>, isReturned = false): Effect.Effect<void, ClientError> {
-    return Effect.gen({ self: this }, function* () {
-      const client = this.#client
-      const nowMs = yield* monotonicMs
-      // The first turn is random, so that short-lived producers do not all use one partition.
-      const state = this.#topics.get(topic) ?? { refreshAtMs: 0, turn: runtime.randomBytes(1)[0]! }
-      const create = mayCreate(round)
-      const isStale = nowMs >= state.refreshAtMs
-      const writing = needing(client, onTopic("WRITE", topic))
-      const ensured = () => this.withdrawals.whileWanted(round, writing(ensureTopic(client, topic, create)))
-      const found = yield* isStale ? ensured() : Effect.catch(client.placement(topic), ensured)
-      const { topicId, partitions } = found
-      if (create && this.#beforeWrite && (isStale || state.topicId !== topicId))
-        yield* this.withdrawals.whileWanted(round, this.#beforeWrite(found))
-      state.topicId = topicId
-      if (isStale) state.refreshAtMs = nowMs + METADATA_AGE_MS_MAX
-      this.#topics.set(topic, state)
-      // Request one producer id, instead of one per partition.
-      yield* writing(this.#producer)
-      // Records that are about to return from a deleted topic's partition are older than these.
-      for (const [partition, lane] of isReturned ? [] : [...(this.#lanes.get(topic) ?? [])])
-        if (lane.topicId !== topicId && partition >= partitions.length && lane.fiber) yield* Fiber.await(lane.fiber)
-      const lanes = this.#lanes.get(topic)
-      const withLeader = partitions.filter(({ leaderId }) => leaderId >= 0)
-      const moving = withLeader.filter((one) => nowMs < (lanes?.get(one.partitionIndex)?.sentAtMs ?? nowMs) + SILENT_MS)
-      const led = moving.length > 0 ? moving : withLeader
-      const batches = Map.groupBy(wantedOf(round), ({ pending }) => {
-        const { key, partition } = pending!
-        if (partition !== undefined) return partition
-        return key == null
-          ? (led[state.turn++ % led.length]?.partitionIndex ?? 0)
-          : partitionOfKey(key, partitions.length)
-      })
-      for (const [partition, batch] of batches) {
-        const ofTopic = this.#lanes.get(topic) ?? new Map<number, Lane>()
-        const known = ofTopic.get(partition)
-        const lane = known ?? { waiting: new NextRound(wantedOf), topicId, sentAtMs: nowMs }
-        this.#lanes.set(topic, ofTopic.set(partition, lane))
-        lane.topicId = topicId
-        for (const slot of batch) lane.waiting.add(slot)
-        if (known === undefined)
-          lane.fiber = yield* Effect.forkIn(this.#sendLane(topic, partition, lane), this.#scope, AT_ONCE)
+  #moment(): Moment {
+    const clock = Context.get(this.#context, Clock.Clock)
+    const timeoutMs = Math.min(this.#client.timeoutMs, Context.get(this.#context, RetryMsMax))
+    return { nowMs: monotonicMsOf(clock), timestamp: clock.currentTimeMillisUnsafe(), timeoutMs }
+  }
+
+  /** Runs a task in a fiber. A defect fails the records that are in no batch, because they may wait for the task. */
+  #fork(task: Effect.Effect<unknown>, onEnd?: () => void): void {
+    const fiber = Fiber.runIn(Effect.runForkWith(this.#context)(task), this.#scope)
+    fiber.addObserver((exit) => {
+      onEnd?.()
+      if (Exit.isFailure(exit) && Cause.hasDies(exit.cause)) {
+        const lanes = [...this.#busy].flatMap(({ busy }) => [...busy])
+        const waiting = [
+          ...lanes.map((lane) => lane.takeWaiting()),
+          ...[...this.#busy].map(({ intake }) => intake.take())
+        ]
+        for (const route of this.#busy) route.isLookingUp = false
+        this.#die(waiting.flat(), exit.cause)
       }
+      this.#changed()
     })
   }
 
-  #sendLane(topic: string, partition: number, lane: Lane): Effect.Effect<void> {
-    return Effect.gen({ self: this }, function* () {
-      while (!lane.waiting.isEmpty) {
-        const round = lane.waiting.take()
-        if (round.length > 0) yield* orFail(round, this.#sendWatched(topic, lane.topicId, partition, round))
+  #die(records: ReadonlyArray<Pending>, cause: Cause.Cause<never>): void {
+    for (const pending of records) pending.settle(Exit.failCause(cause))
+    this.#wake.openUnsafe()
+  }
+
+  #changed(): void {
+    this.#settle()
+    this.#wake.openUnsafe()
+  }
+
+  /** A caller can send its next record from `settle`, so no lane is in the middle of a change here. */
+  #settle(): void {
+    if (this.#isSettling) return
+    this.#isSettling = true
+    try {
+      while (this.#outcomes.length > 0) for (const one of this.#outcomes.splice(0).map(this.#complete)) this.#tell(one)
+    } finally {
+      this.#isSettling = false
+    }
+  }
+
+  readonly #complete = (outcome: Outcome): Outcome => {
+    if (outcome._tag !== "Broken") return outcome
+    // A broker that is cut off still responds, but with stale metadata.
+    if (outcome.error.retriable) this.#client.askAnother()
+    return { ...outcome, records: this.#routes.get(outcome.lane.topic)!.broken(outcome.lane) }
+  }
+
+  #tell(outcome: Outcome): void {
+    const { records } = outcome
+    if (outcome._tag === "Stored") {
+      const { partition, baseOffset, logAppendTimeMs: appendTimeMs } = outcome.appended
+      for (let at = 0; at < records.length; at++)
+        records[at]!.settle(Exit.succeed({ partition, offset: baseOffset < 0 ? -1 : baseOffset + at, appendTimeMs }))
+      return
+    }
+    const result = Exit.fail(withLacks(outcome.error, this.#client.principal, lacksOf(outcome.error)))
+    for (const pending of records) pending.settle(result, outcome._tag === "Failed" && outcome.mayBeStored)
+  }
+
+  #step(): void {
+    const moment = this.#moment()
+    const { brokers } = this.#client.cachedPlacements([])!
+    if (brokers !== this.#leaders.of) this.#leaders = { of: brokers, links: new Map(brokers.map(this.#linkOf)) }
+    for (const link of this.#links.values()) link.lanes = []
+    const unknown: Array<Route> = []
+    let isAnyPaused = false
+    for (const route of this.#busy) {
+      if (!route.tidy()) {
+        this.#busy.delete(route)
+        continue
       }
-      const lanes = this.#lanes.get(topic)!
-      lanes.delete(partition)
-      if (lanes.size === 0) this.#lanes.delete(topic)
+      if (!route.isLookingUp) route.observe(this.#client.cachedPlacements([route.name])?.topics[0])
+      if (route.needsLookup(moment.nowMs)) {
+        route.isLookingUp = true
+        unknown.push(route)
+      }
+      if (route.isDoubtful) continue
+      if (!route.isLookingUp) route.assign(moment.nowMs)
+      for (const lane of route.busy) {
+        this.#place(route, lane, moment)
+        isAnyPaused ||= lane.pausedBy !== undefined
+      }
+    }
+    for (const link of this.#links.values()) link.send()
+    if (unknown.length > 0) this.#fork(lookUp(this.#host, unknown))
+    if (!isAnyPaused || this.#isRecovering) return
+    this.#isRecovering = true
+    this.#fork(recover(this.#host, this.#busy), () => {
+      this.#isRecovering = false
     })
   }
 
-  /** Sends a batch. If that is slow because the topic was deleted, sends it to the topic's successor. */
-  #sendWatched(
-    topic: string,
-    topicId: string,
-    partition: number,
-    batch: ReadonlyArray<Slot>
-  ): Effect.Effect<void, ClientError> {
-    const isGone = Effect.sleep(SLOW_SEND_MS).pipe(
-      Effect.andThen(() => this.withdrawals.whileWanted(batch, ensureTopic(this.#client, topic, mayCreate(batch)))),
-      Effect.matchEffect({
-        // If the new topic has the partition, the retries of the send reach it.
-        onSuccess: (now) =>
-          now.topicId !== topicId && partition >= now.partitions.length ? Effect.succeed(true) : Effect.never,
-        onFailure: (error) => {
-          // The send reports any other failure itself.
-          if (error.code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || mayCreate(batch)) return Effect.never
-          // The interrupted batch may have used its sequence number.
-          this.#current = undefined
-          return error
-        }
-      })
-    )
-    return Effect.flatMap(
-      Effect.raceFirst(Effect.as(this.#sendBatch(topic, partition, batch), false), isGone),
-      (gone) => (gone ? this.#assign(topic, wantedOf(batch), true) : Effect.void)
-    )
+  readonly #linkOf = (listed: Placements["brokers"][number]): [number, LeaderLink] => {
+    const broker = this.#client.reach(listed)
+    return [listed.nodeId, this.#links.getOrInsertComputed(keyOf(broker), () => new LeaderLink(this.#host, broker))]
   }
 
-  #sendBatch(
-    topic: string,
-    partition: number,
-    slots: ReadonlyArray<Slot>,
-    isRetry = false,
-    codec?: Codec
-  ): Effect.Effect<void, ClientError> {
-    return Effect.gen({ self: this }, function* () {
-      let batch = wantedOf(slots)
-      if (batch.length === 0) return
-      const inHalves = () =>
-        Effect.andThen(
-          this.#sendBatch(topic, partition, batch.slice(0, batch.length >> 1)),
-          this.#sendBatch(topic, partition, batch.slice(batch.length >> 1))
-        )
-      const first = batch[0]!.pending!
-      const bytesMax = first.partition === undefined ? BATCH_BYTES_MAX : ORDERED_BATCH_BYTES_MAX
-      if (batch.length > 1 && batch.reduce((sum, { pending }) => sum + pending!.bytes, 0) > bytesMax)
-        return yield* inHalves()
-      const timestamp = yield* Clock.currentTimeMillis
-      this.#lanes.get(topic)!.get(partition)!.sentAtMs = yield* monotonicMs
-      const producer = yield* this.#producer
-      const take = () => {
-        batch = wantedOf(batch)
-        return batch.map(({ pending }) => ({ timestamp, ...pending!.record }))
-      }
-      let mayBeStored = false
-      const onUnsure = (): void => {
-        mayBeStored = true
-      }
-      const draft = { take, onUnsure, isWanted: () => isAnyWanted(batch) }
-      const result = yield* Effect.result(producer.send(topic, partition, draft, codec))
-      if (result._tag === "Success") {
-        const { baseOffset, logAppendTimeMs: appendTimeMs } = result.success
-        for (const [index, slot] of batch.entries())
-          settle(slot, Exit.succeed({ partition, offset: baseOffset + index, appendTimeMs }))
-        return
-      }
-      const { code } = result.failure
-      if (code === ErrorCode.MESSAGE_TOO_LARGE) {
-        if (batch.length > 1) return yield* inHalves()
-        const only = batch[0]!.pending!
-        if (only.compress && codec === undefined)
-          return yield* this.#sendBatch(topic, partition, batch, isRetry, Codec.GZIP)
-        return yield* only.shrink?.()
-          ? this.#sendBatch(topic, partition, batch, isRetry)
-          : orFail(batch, result.failure)
-      }
-      // An invalid record, such as one without a key in a compacted topic, must not fail the others.
-      if (code === ErrorCode.INVALID_RECORD) return yield* batch.length > 1 ? inHalves() : orFail(batch, result.failure)
-      if (!mayBeStored && !isAnyWanted(batch)) return yield* orFail(batch, result.failure)
-      // The batch may be stored after all. The broker would then drop the next one, with the same sequence number.
-      if (this.#current === producer) this.#current = undefined
-      this.#topics.delete(topic)
-      // The records after this batch must not fail because it was given up.
-      if (!isAnyWanted(batch)) return yield* orFail(batch, result.failure)
-      const isForgotten = code === ErrorCode.UNKNOWN_PRODUCER_ID || code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
-      return yield* isForgotten && !isRetry ? this.#sendBatch(topic, partition, batch, true) : result.failure
+  /** Queues a lane at its leader, if it has a batch to send. */
+  #place(route: Route, lane: Lane, moment: Moment): void {
+    if (lane.needsIdentity) this.#identify(lane)
+    if (!lane.canSend(moment.nowMs)) return
+    const metadata = route.metadata!
+    const found = partitionsOf(metadata).get(lane.partition)
+    const link = found && this.#leaders.links.get(found.leaderId)
+    if (link !== undefined) link.lanes.push(lane)
+    else if (lane.inFlight === 0) {
+      const error = found ? noLeader(route.name, found) : notPlaced({ brokers: [], topics: [metadata] }, lane)
+      lane.blocked(error, moment.nowMs, moment)
+      if (lane.pausedBy === undefined) this.#wake.openUnsafe()
+    }
+  }
+
+  #dropIdentity(): void {
+    if (this.#identity !== "requested") this.#identity = undefined
+  }
+
+  /** All lanes that need a producer id share one. The others keep theirs. */
+  #identify(lane: Lane): void {
+    if (this.#identity === lane.spent) this.#dropIdentity()
+    if (typeof this.#identity === "object") return lane.adopt(this.#identity)
+    if (this.#identity === "requested") return
+    this.#identity = "requested"
+    let identity: ProducerIdentity | undefined
+    const failLanes = (error: ClientError): void => {
+      for (const { busy } of this.#busy) for (const one of busy) if (one.needsIdentity) one.fail(error)
+    }
+    const request = Effect.matchEffect(initProducerId(this.#client), {
+      onSuccess: (given) => Effect.sync(() => (identity = given)),
+      onFailure: (error) => Effect.map(explainDenial(this.#client, [onTopic("WRITE", lane.topic)], error), failLanes)
+    })
+    this.#fork(request, () => {
+      this.#identity = identity
     })
   }
 }

@@ -44,9 +44,15 @@ export class NextRound<T extends Withdrawable> {
 
 export class Withdrawals {
   #next: Deferred.Deferred<void> | undefined
+  readonly #onNote: (() => void) | undefined
+
+  constructor(onNote?: () => void) {
+    this.#onNote = onNote
+  }
 
   /** Must be called after a record's `isWithdrawn` has become true. */
   note(): void {
+    this.#onNote?.()
     const next = this.#next
     this.#next = undefined
     if (next !== undefined) Deferred.doneUnsafe(next, Effect.void)

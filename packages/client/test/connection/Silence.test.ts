@@ -60,7 +60,12 @@ class ThreeBrokers {
       })),
       on(InitProducerIdApi, () => ({ producerId: 1 })),
       on(JoinGroupApi, (_, node) => ({ generationId: node })),
-      on(ProduceApi, (_, node) => ({ responses: [{ partitionResponses: [{ baseOffset: node }] }] }))
+      on(ProduceApi, ({ topicData }, node) => ({
+        responses: topicData.map(({ topicId, partitionData }) => ({
+          topicId,
+          partitionResponses: partitionData.map(({ index }) => ({ index, baseOffset: node }))
+        }))
+      }))
     ]
     return play(handlers, call, { bootstrap, timeoutMs: 3_600_000, delayMsOf: (node) => this.delaysMs.get(node) ?? 0 })
   }
@@ -286,7 +291,7 @@ it("sends to other partitions beside a silent leader, and repeats its batch unch
   const world = new ThreeBrokers()
   const played = world.play(
     Effect.fnUntraced(function* (client) {
-      const producer = new BatchingProducer(client, yield* Effect.scope)
+      const producer = new BatchingProducer(client, yield* Effect.scope, { jobs: true })
       yield* producer.send("t", RECORD, { partition: 2 })
       world.delaysMs.set(1, FROZEN)
       yield* world.change(4_500, { listed: [2, 3], leaders: [2, 2, 3] })

@@ -85,7 +85,8 @@ it("keeps the order of a key whose partition is missing from its recreated topic
     on(ProduceApi, ({ topicData: [sent] }) => {
       const isCurrent = sent!.topicId === topic.topicId
       if (isCurrent) log.push(Batch.maxTimestamp(sent!.partitionData[0]!.records!, 0))
-      return { responses: [{ partitionResponses: [{ errorCode: isCurrent ? 0 : ErrorCode.UNKNOWN_TOPIC_ID }] }] }
+      const response = { index: sent!.partitionData[0]!.index, errorCode: isCurrent ? 0 : ErrorCode.UNKNOWN_TOPIC_ID }
+      return { responses: [{ topicId: sent!.topicId, partitionResponses: [response] }] }
     })
   ]
   play(

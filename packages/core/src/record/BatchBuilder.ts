@@ -46,7 +46,7 @@ const RESERVED_BYTES_FIRST = 1024
 const NO_HEADERS: ReadonlyArray<RecordHeader> = []
 
 export class BatchBuilder {
-  private bytes = new Uint8Array(RESERVED_BYTES_FIRST)
+  private bytes: Uint8Array
   private pos = RecordBatch.RECORDS_AT
   private recordsCount = 0
   private lastOffsetDelta = -1
@@ -56,7 +56,8 @@ export class BatchBuilder {
   /**
    * `baseTimestamp` defaults to the first record's timestamp. Only compaction and delete horizons need another value.
    */
-  constructor(baseTimestamp?: number) {
+  constructor(baseTimestamp?: number, reservedBytes: number = RESERVED_BYTES_FIRST) {
+    this.bytes = new Uint8Array(reservedBytes)
     this.baseTimestamp = baseTimestamp
   }
 
@@ -78,26 +79,21 @@ export class BatchBuilder {
   }
 
   /** Appends a record with the next offset. The key, value and headers are copied. */
-  append(record: RecordInput): void {
-    this.appendAt(this.lastOffsetDelta + 1, record)
+  append(record: RecordInput, defaultTimestamp?: number): void {
+    this.appendAt(this.lastOffsetDelta + 1, record, defaultTimestamp)
   }
 
   /** Appends a record at `offsetDelta` from the base offset. Compaction uses this to leave gaps. */
-  appendAt(offsetDelta: number, record: RecordInput): void {
-    const key = record.key ?? null
-    const value = record.value ?? null
+  appendAt(offsetDelta: number, record: RecordInput, defaultTimestamp?: number): void {
     const headers = record.headers ?? NO_HEADERS
-    const headerKeys = headers.map((header) => header.keyBytes ?? utf8Bytes(header.key))
-    let length = fieldSize(key) + fieldSize(value) + varintSize(headers.length)
-    for (let i = 0; i < headers.length; i++) length += fieldSize(headerKeys[i]!) + fieldSize(headers[i]!.value)
-
-    let pos = this.startRecord(offsetDelta, record.timestamp ?? this.baseTimestamp ?? RecordBatch.NO_TIMESTAMP, length)
+    const timestamp = record.timestamp ?? defaultTimestamp ?? this.baseTimestamp ?? RecordBatch.NO_TIMESTAMP
+    let pos = this.startRecord(offsetDelta, timestamp, contentSize(record))
     const { bytes } = this
-    pos = writeField(bytes, pos, key)
-    pos = writeField(bytes, pos, value)
+    pos = writeField(bytes, pos, record.key ?? null)
+    pos = writeField(bytes, pos, record.value ?? null)
     pos = writeVarint(bytes, pos, headers.length)
     for (let i = 0; i < headers.length; i++) {
-      pos = writeField(bytes, pos, headerKeys[i]!)
+      pos = writeField(bytes, pos, keyBytesOf(headers[i]!))
       pos = writeField(bytes, pos, headers[i]!.value)
     }
     assert(pos === this.pos, "a record's size must match its length field")
@@ -149,6 +145,16 @@ export class BatchBuilder {
     return batch
   }
 
+  /** Like `finish`, but may return the builder's own array. The builder must not be used afterwards. */
+  finishInPlace(options: BatchOptions): Uint8Array {
+    const { bytes } = this
+    const isPlain = (options.codec ?? RecordBatch.Codec.NONE) === RecordBatch.Codec.NONE
+    if (!isPlain || this.pos !== bytes.length) return this.finish(options)
+    this.writeHeader(bytes, RecordBatch.Codec.NONE, options)
+    RecordBatch.updateCrc(bytes, 0)
+    return bytes
+  }
+
   private writeHeader(batch: Uint8Array, codec: number, options: BatchOptions): void {
     const baseOffset = options.baseOffset ?? 0
     const lastOffsetDelta = options.lastOffset === undefined ? this.lastOffsetDelta : options.lastOffset - baseOffset
@@ -189,11 +195,44 @@ export class BatchBuilder {
   }
 }
 
-/** Builds one batch of `records` with consecutive offsets. */
-export function buildBatch(records: ReadonlyArray<RecordInput>, options: BatchOptions = {}): Uint8Array {
-  const builder = new BatchBuilder()
-  for (const record of records) builder.append(record)
-  return builder.finish(options)
+/** Builds one batch of `records` with consecutive offsets. Without compression, it copies each byte once. */
+export function buildBatch(
+  records: ReadonlyArray<RecordInput>,
+  options: BatchOptions = {},
+  defaultTimestamp?: number
+): Uint8Array {
+  const baseTimestamp = records[0]?.timestamp ?? defaultTimestamp ?? RecordBatch.NO_TIMESTAMP
+  let size = RecordBatch.RECORDS_AT
+  for (let at = 0; at < records.length; at++) {
+    const record = records[at]!
+    const timestampDelta = (record.timestamp ?? defaultTimestamp ?? baseTimestamp) - baseTimestamp
+    const length = 1 + varlongSize(timestampDelta) + varintSize(at) + contentSize(record)
+    size += varintSize(length) + length
+  }
+  const builder = new BatchBuilder(undefined, size)
+  for (let at = 0; at < records.length; at++) builder.append(records[at]!, defaultTimestamp)
+  return builder.finishInPlace(options)
+}
+
+/** The size of a record's encoded key, value and headers. */
+function contentSize({ key = null, value = null, headers = NO_HEADERS }: RecordInput): number {
+  let size = fieldSize(key) + fieldSize(value) + varintSize(headers.length)
+  for (let i = 0; i < headers.length; i++) size += fieldSize(keyBytesOf(headers[i]!)) + fieldSize(headers[i]!.value)
+  return size
+}
+
+const HEADER_KEYS_MAX = 256
+const HEADER_KEY_LENGTH_MAX = 128
+/** A program uses few header keys, each for many records. */
+const headerKeys = new Map<string, Uint8Array>()
+
+function keyBytesOf({ key, keyBytes }: RecordHeader): Uint8Array {
+  const known = keyBytes ?? headerKeys.get(key)
+  if (known !== undefined) return known
+  const bytes = utf8Bytes(key)
+  if (headerKeys.size === HEADER_KEYS_MAX) headerKeys.clear()
+  if (key.length <= HEADER_KEY_LENGTH_MAX) headerKeys.set(key, bytes)
+  return bytes
 }
 
 function fieldSize(field: Uint8Array | null): number {

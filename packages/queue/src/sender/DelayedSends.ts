@@ -39,7 +39,7 @@ export function delayedSends(
   const advise = (error: ClientError): ClientError =>
     withTaskAdvice({ principal: client.principal, task: "send", topics: [topic] }, error)
   const end: OnResult = (job, result) => onEnd(job, Exit.mapError(result, advise))
-  const ensured = ensureTopic(client, topic).pipe(needing(client, onTopic("WRITE", topic)))
+  const ensured = ensureTopic(client, topic, { jobs: true }).pipe(needing(client, onTopic("WRITE", topic)))
   const renewed = Effect.flatMap(ensured, (found) =>
     Effect.andThen(requireAccess(client, topic, "Write"), kept.renew(found))
   )

@@ -111,7 +111,7 @@ export class JobWorker<T> {
           needing(client, ...grantsOf({ ...doing, task: "consume" })),
           Effect.mapError((error) => (onlyConsumes ? error : advised(doing, error)))
         )
-      const { hasJobRetention } = yield* working(ensureTopic(client, topic))
+      const { hasJobRetention } = yield* working(ensureTopic(client, topic, { jobs: true }))
       // A worker that cannot start reports only why.
       const warnings: Array<QueueError> = []
       let hasJoined = false

@@ -83,7 +83,11 @@ function move(world: Deployment, forMs: number): void {
   const mover = Effect.gen(function* () {
     const client = yield* makeKafkaClient({ bootstrap: scene.cluster.bootstrap, waitForBroker: true, timeoutMs: 1_000 })
     const scope = yield* Effect.scope
-    const parts = { client, producer: new BatchingProducer(client, scope), arrivals: new Arrivals(client, scope) }
+    const parts = {
+      client,
+      producer: new BatchingProducer(client, scope, { jobs: true }),
+      arrivals: new Arrivals(client, scope)
+    }
     yield* Effect.forkScoped(Effect.delay(Deferred.succeed(stopped, undefined), forMs))
     yield* runMover({ ...parts, destination: "jobs", onError: ({ message }) => world.shell.say(message) }, stopped)
   })

@@ -75,7 +75,7 @@ export class MoverFleet {
       const scope = yield* Effect.scope
       const options = {
         client,
-        producer: new BatchingProducer(client, scope),
+        producer: new BatchingProducer(client, scope, { jobs: true }),
         arrivals: new Arrivals(client, scope),
         destination: this.#destination,
         onError: ({ message }: Error) => void this.errors.push(message)
