@@ -14,7 +14,7 @@ const UNIT = [
   "packages/{core,schemas}/test/**/*.test.ts",
   "packages/client/test/{health,jobs,letters,produce,share}/*.test.ts",
   "packages/client/test/admin/{AskingFirst,ConfigPreview,GroupPositions,GroupStates,LogOffsets,MemberAdmin,Permitted,Visibility}.test.ts",
-  "packages/client/test/consume/GroupLagTimes.test.ts",
+  "packages/client/test/consume/{GroupLagTimes,Membership}.test.ts",
   "packages/client/test/connection/{FrameAssembler,Rehearsal,Silence,retrying}.test.ts",
   "packages/plans/test/{engine/*,kinds/{CopiedOffsets,LossEffects,Losses,ReleasedRecords,SchemaAccess,restores}}.test.ts",
   "packages/queue/test/{mover,sender,worker}/*.test.ts",
@@ -38,7 +38,7 @@ const UNIT_ISOLATED = [
 /** A real broker and a real client. */
 const SMOKE = ["test/smoke/**/*.test.ts"]
 /** The test kit, share groups and the queue library, from source. Their brokers run inside the test process. */
-const TEST_KIT = ["packages/testkit/test/*.test.ts", "packages/queue/test/withBroker/*.test.ts", "test/share/*.test.ts"]
+const TEST_KIT = ["packages/testkit/test/*.test.ts", "packages/queue/test/withBroker/*.test.ts", "packages/topics/test/*.test.ts", "test/share/*.test.ts"]
 /** The longest model and crash tests of single modules. They run with the simulators, so that `npm test` stays quick. */
 const MODELS = [
   "packages/core/test/{group/consumer/ConsumerModel,protocol/RoundTrip,controller/Scale}.test.ts",

@@ -15,6 +15,7 @@
  * dist/index.js     the layers for Effect programs; imports the caller's effect and embedded.js
  * dist/admin/       the standalone admin client, in an Effect version and a promise version
  * dist/queue/       the job queue with its own copy of effect, and an adapter that imports the caller's
+ * dist/topics/      the same for topics; its engine shares dist/queue/client.cjs
  * dist/chunks/      shared code and the commands
  * dist/LICENSES.txt the license notices of the bundled packages
  * dist/sbom.cdx.json the list of the bundled packages, for scanners
@@ -30,7 +31,7 @@ import type { OutputChunk } from "rolldown"
 import { buildAdmin, separateClient } from "./build/Admin.ts"
 import { bundledModules, bundler, NODE_CHECK } from "./build/Bundler.ts"
 import { checkImports, checkStart, NATIVE_EXTRAS, posixId } from "./build/Checks.ts"
-import { buildEntries, buildQueue, TYPED_ENTRIES } from "./build/Entries.ts"
+import { buildEntries, buildLibraries, TYPED_ENTRIES } from "./build/Entries.ts"
 import { licenseNotices } from "./build/Notices.ts"
 import { packagesOf, readManifest } from "./build/Packages.ts"
 import {
@@ -151,7 +152,7 @@ checkStart(chunks)
 await buildEntries(DIST, chunks)
 await buildTypes(DIST, TYPED_ENTRIES)
 await buildAdmin(join(DIST, "admin"))
-await buildQueue(DIST)
+await buildLibraries(DIST)
 const packages = packagesOf(bundledModules)
 const manifests = packages.map(({ manifest }) => manifest)
 writeFileSync(join(DIST, "LICENSES.txt"), licenseNotices(packages))

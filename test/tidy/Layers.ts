@@ -34,6 +34,7 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
   ],
   // The libraries come after the broker, so that it cannot import them.
   queue: ["topics", "api", "mover", "sender worker", "scoped", "index.ts effect.ts"],
+  topics: ["api", "engine", "scoped", "engine.ts", "index.ts"],
   admin: ["api", "client", "transport", "index.ts promises.ts NodeClient.ts"],
   embedded: ["broker telemetry", "index.ts effect.ts"],
   testkit: ["rules", "harness", "operations", "cluster", "api", "index.ts", "runners"],

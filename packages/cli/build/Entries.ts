@@ -25,7 +25,8 @@ export const TYPED_ENTRIES: ReadonlyArray<TypedEntry> = [
   { module: "admin/index", peer: "effect" },
   { module: "admin/promises", isDual: true },
   { module: "queue/index", isDual: true },
-  { module: "queue/effect", peer: "effect", uses: ["queue/index"] }
+  { module: "queue/effect", peer: "effect", uses: ["queue/index"] },
+  { module: "topics/index", peer: "effect" }
 ]
 
 /** Lets `import` load a CommonJS entry, so that both module systems share one copy of it. */
@@ -82,12 +83,12 @@ export async function buildEntries(out: string, chunks: ReadonlyArray<OutputChun
   wrap(out, "testing/jest", await adapter(out, "testing/jest", "cjs"))
 }
 
-/** Builds the queue library apart from the broker. */
-export async function buildQueue(out: string): Promise<void> {
+/** Builds the queue and the topics apart from the broker. Their engines share the Kafka client. */
+export async function buildLibraries(out: string): Promise<void> {
   const options = { platform: "node", treeshake: { propertyReadSideEffects: false } } as const
   const promises = await bundler({
     ...options,
-    input: join(SOURCE, "queue/index.ts"),
+    input: { "queue/index": join(SOURCE, "queue/index.ts"), "topics/engine": join(SOURCE, "../../../topics/src/engine.ts") },
     plugins: [realTime, builtinsWithoutRequire]
   })
   // Line breaks are kept, because Node prints the source line of an uncaught error.
@@ -97,20 +98,25 @@ export async function buildQueue(out: string): Promise<void> {
     codegen: { removeWhitespace: false, asciiOnly: true }
   }
   const { output } = await promises.write({
-    file: join(out, "queue/index.cjs"),
+    dir: out,
+    entryFileNames: "[name].cjs",
+    chunkFileNames: "queue/client.cjs",
     format: "cjs",
-    postBanner: NODE_CHECK,
+    postBanner: ({ isEntry }) => (isEntry ? NODE_CHECK : ""),
     minify,
     comments: false
   })
   await promises.close()
-  wrap(out, "queue/index", output[0])
-  const effects = await bundler({
-    ...options,
-    input: join(SOURCE, "queue/effect.ts"),
-    external: [/^effect\//, "./index.ts"],
-    makeAbsoluteExternalsRelative: false
-  })
-  await effects.write({ file: join(out, "queue/effect.js"), paths: { "./index.ts": "./index.js" }, comments: false })
-  await effects.close()
+  for (const file of output) if (file.type === "chunk" && file.isEntry) wrap(out, file.name, file)
+  for (const [module, engine] of [["queue/effect", "index"], ["topics/index", "engine"]]) {
+    const effects = await bundler({
+      ...options,
+      input: join(SOURCE, `${module}.ts`),
+      external: [/^effect\//, `./${engine}.ts`],
+      makeAbsoluteExternalsRelative: false
+    })
+    const paths = { [`./${engine}.ts`]: `./${engine}.js` }
+    await effects.write({ file: join(out, `${module}.js`), paths, comments: false })
+    await effects.close()
+  }
 }

@@ -25,7 +25,7 @@ const TSCONFIG = join(import.meta.dirname, "tsconfig.types.json")
 /** `npm pack --json` runs the build, which must therefore leave the standard output empty. */
 const logger = new Console(process.stderr)
 /** Only these packages may declare a public type. */
-const PUBLISHED = /^@chronik-effect\/(core|queue|admin|embedded|testkit)\//
+const PUBLISHED = /^@chronik-effect\/(core|queue|topics|admin|embedded|testkit)\//
 
 /** The inferred types of the admin API would import Effect. */
 const expandedContract: Plugin = {

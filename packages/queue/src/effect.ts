@@ -13,8 +13,9 @@ import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
 import { DISCARD_CHECKS, REDRIVE_CHECKS } from "./api/OptionChecks.ts"
-import type { ConnectOptions, KnownMechanism, Queue } from "./api/Types.ts"
+import type { KnownMechanism, Queue } from "./api/Types.ts"
 import { connectQueue } from "./index.ts"
+import { connectLayer } from "./scoped/Connection.ts"
 import { attempt, QueueError, untilCanceled } from "./scoped/Errors.ts"
 import { topicOf } from "./scoped/JobTopic.ts"
 import { connectOptionsOf } from "./scoped/Options.ts"
@@ -54,67 +55,17 @@ export type {
 /** What a layer or a fake provides. */
 export interface JobQueue extends JobQueueMethods {}
 
-/** The services of the other entry points, which are bundled apart. */
-const BROKERS = ["Broker", "TestBroker", "TestCluster"].map((name) =>
-  Context.Service<{ readonly bootstrap: string }>(`chronik-effect/${name}`)
-)
-
-const embeddedBrokers: Effect.Effect<ReadonlyArray<string>> = Effect.map(Effect.context<never>(), (context) =>
-  BROKERS.flatMap((service) => Context.getOrUndefined(context, service)?.bootstrap ?? [])
-)
-
-const onlyBroker: Effect.Effect<ReadonlyArray<string>, QueueError> = Effect.filterOrFail(
-  embeddedBrokers,
-  (found) => found.length === 1,
-  (found) =>
-    new QueueError(
-      "CONFIG",
-      `JobQueue.layer(): its context has ${found.length === 0 ? "no" : "more than one"} embedded broker. ` +
-        "Pass the option brokers, or provide one broker's layer with Layer.provide."
-    )
-)
-
-const closedLayer = (): QueueError => new QueueError("CLOSED", "The layer of this JobQueue is closed.")
-
-/**
- * Returns an effect that gives the engine, which lasts until the scope closes. After `Layer.merge`, an embedded broker is
- * only in the context of the calls, so the first of them connects.
- */
-const connect = Effect.fnUntraced(function* (
-  options: Partial<ConnectOptions>
-): Effect.fn.Return<Effect.Effect<Queue, QueueError>, QueueError, Scope.Scope> {
-  const scope = yield* Effect.scope
-  let connecting: Promise<Queue> | undefined
-  let connected: Queue | undefined
-  const closing = new AbortController()
-  const open = async (brokers: ReadonlyArray<string>): Promise<Queue> => {
-    if (scope.state._tag === "Closed") throw closedLayer()
-    connecting ??= connectQueue({ ...options, brokers, signal: closing.signal }).catch((error) => {
-      connecting = undefined
-      throw closing.signal.aborted ? closedLayer() : error
-    })
-    connected = await connecting
-    return connected
-  }
-  const brokers = options.brokers === undefined ? onlyBroker : Effect.succeed(options.brokers)
-  const queue = Effect.suspend(() =>
-    connected === undefined ? Effect.flatMap(brokers, (all) => attempt(() => open(all))) : Effect.succeed(connected)
-  )
-  // A connection that fails needs no closing, and its caller gets the error.
-  const close = Effect.promise(async () => {
-    closing.abort()
-    await (await connecting?.catch(() => undefined))?.close()
-  })
-  yield* Effect.addFinalizer(() => Effect.andThen(WorkerFibers.closeAllOf(scope), close))
-  if (options.brokers !== undefined || (yield* embeddedBrokers).length > 0) yield* queue
-  return queue
-})
-
 const make = Effect.fnUntraced(function* (
   options: JobQueueOptions<string>
 ): Effect.fn.Return<JobQueue, QueueError, Scope.Scope> {
-  const queue = yield* connect(connectOptionsOf(options))
   const queueScope = yield* Effect.scope
+  const queue = yield* connectLayer(connectOptionsOf("JobQueue.layer()", options), {
+    service: "JobQueue",
+    open: connectQueue,
+    attempt,
+    errorOf: (code, message) => new QueueError(code, message),
+    beforeClose: WorkerFibers.closeAllOf(queueScope)
+  })
   const call = <A>(use: (engine: Queue, signal: AbortSignal) => Promise<A>): Effect.Effect<A, QueueError> =>
     Effect.flatMap(queue, (engine) => untilCanceled((signal) => use(engine, signal)))
   return {

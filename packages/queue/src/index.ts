@@ -9,19 +9,15 @@
  */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { KeptTopics } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { discard, redrive, selectsOneOrAll } from "@chronik-effect/client/letters/Redrive.ts"
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
-import { decodeText } from "@chronik-effect/core/config/TextFile.ts"
-import { type ClientTls, tlsProblem } from "@chronik-effect/platform/net/NetClient.ts"
 import { onAbort } from "@chronik-effect/platform/runtime/Signals.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
-import * as Result from "effect/Result"
 import * as Scope from "effect/Scope"
 import {
   abortable,
@@ -31,9 +27,9 @@ import {
   REDRIVE_CHECKS,
   SEND_OPTIONS,
   STOP_OPTIONS,
-  TIMER_MS_MAX,
   WORK_OPTIONS
 } from "./api/OptionChecks.ts"
+import { clientOptionsOf } from "./api/ClientOptions.ts"
 import { QueueError } from "./api/QueueError.ts"
 import { recordOf } from "./api/Records.ts"
 import { queueErrorOf } from "./api/Reports.ts"
@@ -44,10 +40,7 @@ import type {
   DiscardResult,
   Handler,
   KnownMechanism,
-  OAuthOptions,
   Queue,
-  SaslOptions,
-  TlsSettings,
   Worker,
   WorkOptions
 } from "./api/Types.ts"
@@ -90,50 +83,6 @@ const run = <A>(effect: Effect.Effect<A, ClientError | QueueError>): Promise<A> 
 
 const closed = (caller: string): QueueError =>
   new QueueError("CLOSED", `${caller}: the queue is closed. Call connectQueue() for a new one.`)
-
-const invalidTls = (problem: string): QueueError =>
-  new QueueError("CONFIG", `connectQueue(): the tls option is invalid. ${problem}`)
-
-const textOf = (bytes: Uint8Array): string =>
-  Result.getOrThrowWith(decodeText(bytes), (why) => invalidTls(`A buffer ${why}. Pass PEM text in UTF-8.`))
-
-const pemOf = (given: TlsSettings["ca"]): string | undefined =>
-  given &&
-  [given]
-    .flat()
-    .map((one) => (typeof one === "string" ? one : textOf(one)))
-    .join("\n")
-
-function clientTlsOf({ ca, cert, key, passphrase, servername }: TlsSettings): ClientTls {
-  const tls = { authorities: pemOf(ca), cert: pemOf(cert), key: pemOf(key), passphrase, servername }
-  const problem = tlsProblem(tls)
-  if (problem !== undefined) throw invalidTls(problem)
-  return tls
-}
-
-const loginOf = (sasl: SaslOptions | OAuthOptions): KafkaClientOptions["login"] =>
-  sasl.mechanism === "OAUTHBEARER"
-    ? { fetchToken: () => sasl.token() }
-    : { user: sasl.username, password: sasl.password, mechanism: sasl.mechanism }
-
-const clientOptionsOf = ({ brokers, clientId, requestTimeoutMs, tls, sasl }: ConnectOptions): KafkaClientOptions => ({
-  bootstrap: brokers.join(),
-  clientId: clientId ?? "chronik-effect-queue",
-  // Requests carry their timeout in 32 bits.
-  timeoutMs: requestTimeoutMs && Math.min(requestTimeoutMs, TIMER_MS_MAX),
-  // A worker's start makes a dozen calls at the controller in a row.
-  reuseBrokersMs: 1_000,
-  advice: {
-    addTls: 'set the option "tls"',
-    removeTls: 'remove the option "tls"',
-    addLogin: 'set the option "sasl"',
-    setCertificate: 'set "cert" and "key" in the option "tls"',
-    setAddress: 'put its address in the option "brokers"'
-  },
-  tls: typeof tls === "object" ? clientTlsOf(tls) : tls ? {} : undefined,
-  // `QUEUE_OPTIONS` has checked the mechanism.
-  login: sasl && loginOf(sasl as SaslOptions | OAuthOptions)
-})
 
 /** Starts a worker, and keeps it in `workers` until it has ended. */
 function start<T>(delays: Delays, jobs: JobWorker<T>, workers: Set<Worker>, signal?: AbortSignal): Promise<Worker> {
@@ -246,7 +195,7 @@ export async function connectQueue<Mechanism extends string = never>(
 ): Promise<Queue> {
   checkArgument("connectQueue()", "options", options, QUEUE_OPTIONS)
   const scope = Scope.makeUnsafe()
-  const connected = makeKafkaClient(clientOptionsOf(options)).pipe(
+  const connected = makeKafkaClient(clientOptionsOf("connectQueue()", options)).pipe(
     Effect.tap((client) => client.retry(() => client.metadata([]))),
     Scope.provide(scope)
   )

@@ -32,8 +32,8 @@ const DELAY_MS_MAX = 366 * 86_400_000
 const CONCURRENCY_MAX = 10_000
 
 /** Unlike other checks, this one does not show the value. */
-const string: Check = (value, name) => (typeof value === "string" ? undefined : `${name} must be a string.`)
-const booleanOr =
+export const string: Check = (value, name) => (typeof value === "string" ? undefined : `${name} must be a string.`)
+export const booleanOr =
   (check: Check): Check =>
   (value, name) =>
     typeof value === "boolean" ? undefined : check(value, name)

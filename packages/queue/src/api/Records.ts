@@ -14,12 +14,12 @@ const isIdHeader = (name: string): boolean => name === ID_HEADER || name === CHO
 const lenient = new TextDecoder("utf-8", { ignoreBOM: true })
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 
-function wellFormed(name: string, text: string): string {
+export function wellFormed(name: string, text: string): string {
   if (text.isWellFormed()) return text
   throw new TypeError(`send(): ${name} has an unpaired surrogate, which UTF-8 cannot store. Call toWellFormed() on it.`)
 }
 
-const headerOf = (name: string, text: string): Content["headers"][number] => ({
+export const headerOf = (name: string, text: string): Content["headers"][number] => ({
   key: wellFormed("a header's name", name),
   value: Buffer.from(wellFormed(`headers["${name}"]`, text))
 })

@@ -7,7 +7,7 @@ import { delay, QUEUE_CHECKS, RETRY_CHECKS, SEND_CHECKS, timeout, WORKER_CHECKS 
 import type * as Plain from "../api/Types.ts"
 import type { JobQueueOptions, RetryOptions, SendOptions, StopOptions, WorkerOptions } from "./Types.ts"
 
-const duration =
+export const duration =
   (check: Check): Check =>
   (value, name) => {
     const millis = millisOf(value)
@@ -16,7 +16,7 @@ const duration =
   }
 
 const later: Check = () => undefined
-const stopTimeout: Check = duration(timeout(0))
+export const stopTimeout: Check = duration(timeout(0))
 
 const SEND: Check = fields({ ...SEND_CHECKS, delay: duration(SEND_CHECKS.delayMs) })
 const STOP: Check = fields({ timeout: stopTimeout, timeoutMs: timeout(0) })
@@ -75,8 +75,8 @@ function loginOf(sasl: JobQueueOptions<string>["sasl"]): unknown {
   return { ...sasl, mechanism: sasl.mechanism, token }
 }
 
-export function connectOptionsOf(options: JobQueueOptions<string>): Partial<Plain.ConnectOptions> {
-  checkArgument("JobQueue.layer()", "options", options, LAYER)
+export function connectOptionsOf(caller: string, options: JobQueueOptions<string>): Partial<Plain.ConnectOptions> {
+  checkArgument(caller, "options", options, LAYER)
   const { brokers, clientId, tls, sasl } = options
   const plain = {
     // Brokers that are named but undefined are a mistake, which must not select the embedded broker.
@@ -87,6 +87,6 @@ export function connectOptionsOf(options: JobQueueOptions<string>): Partial<Plai
     sasl: loginOf(sasl)
   }
   const checks = "brokers" in plain ? QUEUE_CHECKS : { ...QUEUE_CHECKS, brokers: later }
-  checkArgument("JobQueue.layer()", "options", plain, fields(checks))
+  checkArgument(caller, "options", plain, fields(checks))
   return plain as Partial<Plain.ConnectOptions>
 }

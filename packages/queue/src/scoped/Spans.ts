@@ -18,13 +18,13 @@ const WATCHED_SPANS_MAX = 64
 const watchedSpans: WeakMap<AbortSignal, Array<Tracer.Span>> = new WeakMap()
 const processSpans: WeakMap<AbortSignal, Tracer.Span> = new WeakMap()
 
-const attributesOf = (topic: string): Record<string, string> => ({
+export const attributesOf = (topic: string): Record<string, string> => ({
   "messaging.system": "kafka",
   "messaging.destination.name": topic
 })
 
 /** Returns the sender's span. */
-export function parentOf({ headers }: Job): Tracer.ExternalSpan | undefined {
+export function parentOf({ headers }: Pick<Job, "headers">): Tracer.ExternalSpan | undefined {
   const parent = parseTraceparent(headers.traceparent ?? "")
   return (
     parent && Tracer.externalSpan({ traceId: parent.traceId, spanId: parent.parentSpanId, sampled: parent.sampled })
@@ -34,11 +34,11 @@ export function parentOf({ headers }: Job): Tracer.ExternalSpan | undefined {
 /** `send` gets no header if tracing is disabled, because the span then has no valid ids. */
 export const inSendSpan = <A, E>(
   topic: string,
-  send: (headers: Readonly<Record<string, string>>) => Effect.Effect<A, E>
+  send: (headers: Readonly<Record<string, string>>, span: Tracer.Span) => Effect.Effect<A, E>
 ): Effect.Effect<A, E> =>
   Effect.useSpan(`send ${topic}`, { kind: "producer", attributes: attributesOf(topic) }, (span) => {
     const traceparent = `00-${span.traceId}-${span.spanId}-${span.sampled ? "01" : "00"}`
-    return send(parseTraceparent(traceparent) === undefined ? {} : { traceparent })
+    return send(parseTraceparent(traceparent) === undefined ? {} : { traceparent }, span)
   })
 
 /** Adds the job's id, group and attempt to every log line and span of an effect. */

@@ -20,7 +20,7 @@ import type { Worker } from "../api/Types.ts"
 import { streamEndOf } from "./StreamEnd.ts"
 
 /** Nothing advances a `TestClock` while a test's scope closes, so a handler that sleeps would never end. */
-const TEST_STOP_MS = 2_000
+export const TEST_STOP_MS = 2_000
 
 /** The worker whose hook a fiber runs. The fibers that it forks inherit this. */
 const Owner = Context.Reference<object | undefined>("chronik-effect/queue/Owner", { defaultValue: () => undefined })

@@ -1,0 +1,2 @@
+/** The entry point `chronik-effect/topics`. */
+export * from "@chronik-effect/topics/index.ts"

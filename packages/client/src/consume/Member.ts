@@ -1,0 +1,152 @@
+/**
+ * Runs `Membership.ts` against a group's coordinator. It outlasts any outage, but a member that is leaving gives up its
+ * last commit after the client's timeout. It deliberately reads no records.
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
+import type * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import * as Latch from "effect/Latch"
+import type { ClientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { RetryMsMax } from "../connection/Retry.ts"
+import { commit, heartbeat, type Identity, LEAVE_EPOCH, locate } from "./MemberCalls.ts"
+import { Membership, type Order, type Step } from "./Membership.ts"
+
+export type Notice =
+  /** The coordinator has been unavailable for a while. */
+  | { readonly _tag: "Waiting"; readonly error: ClientError }
+  /** The finished records of `uncommitted` will be delivered again. */
+  | { readonly _tag: "Lost"; readonly error: ClientError; readonly uncommitted: ReadonlyArray<number> }
+  /** The group notices that the member has gone only when its session expires. */
+  | { readonly _tag: "NotLeft"; readonly error: ClientError }
+
+export interface MemberOptions extends Identity {
+  readonly clock: Clock.Clock
+  readonly onOrders: (orders: ReadonlyArray<Order>) => void
+  readonly onNotice: (notice: Notice) => void
+}
+
+const MEMBERSHIP_LOST: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH])
+/** A request that keeps failing must not keep the others from their turn. */
+const RETRY_MS_MAX = 1_000
+const NOTICE_INTERVAL_MS = 10_000
+
+export class Member {
+  readonly #client: KafkaClient
+  readonly #options: MemberOptions
+  readonly #machine = new Membership()
+  readonly #changed = Latch.makeUnsafe()
+  readonly #renewed = Latch.makeUnsafe()
+  #noticeAtMs: number | undefined
+  #giveUpAtMs: number | undefined
+  #hasAsked = false
+  #failure: ClientError | undefined
+
+  constructor(client: KafkaClient, options: MemberOptions) {
+    this.#client = client
+    this.#options = options
+  }
+
+  /** Whether a record may begin now. */
+  get hasLease(): boolean {
+    return this.#nowMs() < this.#machine.leaseEndMs
+  }
+
+  readonly awaitLease: Effect.Effect<void> = Effect.suspend(() => {
+    if (this.hasLease) return Effect.void
+    this.#renewed.closeUnsafe()
+    return Effect.andThen(this.#renewed.await, this.awaitLease)
+  })
+
+  finish(partition: number, offset: number): void {
+    if (this.#machine.finish(partition, offset)) this.#changed.openUnsafe()
+  }
+
+  release(partition: number): void {
+    this.#machine.release(partition)
+    this.#dispatch()
+  }
+
+  /** `run` then ends as soon as all partitions are released and committed. */
+  leave(): void {
+    this.#machine.leave()
+    this.#dispatch()
+  }
+
+  /** Ends when the member has left. If it fails, the work on all partitions has ended too. */
+  readonly run: Effect.Effect<void, ClientError> = Effect.gen({ self: this }, function* () {
+    for (;;) {
+      this.#changed.closeUnsafe()
+      const nowMs = this.#nowMs()
+      if (this.#machine.isDrained) this.#giveUpAtMs ??= nowMs + this.#client.timeoutMs
+      const step = this.#machine.next(nowMs)
+      if (step._tag === "Leave") break
+      if (step._tag === "Wait") yield* Effect.timeoutOption(this.#changed.await, step.untilMs - nowMs)
+      else yield* Effect.match(this.#request(step, nowMs), { onSuccess: this.#succeeded, onFailure: this.#failed })
+    }
+    if (this.#hasAsked) {
+      yield* Effect.catch(heartbeat(this.#client, this.#options, LEAVE_EPOCH, []), (error) =>
+        Effect.sync(() => {
+          if (this.#failure === undefined && !MEMBERSHIP_LOST.has(error.code))
+            this.#options.onNotice({ _tag: "NotLeft", error })
+        })
+      )
+    }
+    if (this.#failure !== undefined) return yield* this.#failure
+  }).pipe(Effect.provideService(RetryMsMax, RETRY_MS_MAX))
+
+  #nowMs(): number {
+    return monotonicMsOf(this.#options.clock)
+  }
+
+  #request(step: Exclude<Step, { _tag: "Wait" | "Leave" }>, sentMs: number): Effect.Effect<void, ClientError> {
+    const [client, member, machine] = [this.#client, this.#options, this.#machine]
+    this.#hasAsked = true
+    switch (step._tag) {
+      case "Heartbeat":
+        return Effect.map(heartbeat(client, member, step.epoch, step.owned), (heard) => {
+          machine.heard(heard, { owned: step.owned, atMs: sentMs }, this.#nowMs())
+          this.#renewed.openUnsafe()
+        })
+      case "Locate":
+        return Effect.map(locate(client, member, step.epoch, step.partitions), (positions) => {
+          machine.located(positions)
+          if (positions.length < step.partitions.length) machine.failed(this.#nowMs())
+        })
+      case "Commit":
+        return Effect.map(commit(client, member, step.epoch, step.positions), () =>
+          machine.committed(step.positions, this.#nowMs())
+        )
+    }
+  }
+
+  readonly #succeeded = (): void => {
+    this.#noticeAtMs = undefined
+    this.#dispatch()
+  }
+
+  readonly #failed = (error: ClientError): void => {
+    const [machine, nowMs] = [this.#machine, this.#nowMs()]
+    const isStale = error.code === ErrorCode.STALE_MEMBER_EPOCH
+    const mayRecover = error.retriable || isStale
+    machine.failed(nowMs, isStale)
+    if (MEMBERSHIP_LOST.has(error.code) || (mayRecover && nowMs >= (this.#giveUpAtMs ?? Number.POSITIVE_INFINITY))) {
+      this.#options.onNotice({ _tag: "Lost", error, uncommitted: machine.lost() })
+    } else if (!mayRecover) {
+      this.#failure ??= error
+      machine.lost()
+      machine.leave()
+    } else if (nowMs >= (this.#noticeAtMs ??= nowMs + NOTICE_INTERVAL_MS)) {
+      this.#noticeAtMs = nowMs + 6 * NOTICE_INTERVAL_MS
+      this.#options.onNotice({ _tag: "Waiting", error })
+    }
+    this.#dispatch()
+  }
+
+  #dispatch(): void {
+    const orders = this.#machine.takeOrders()
+    if (orders.length > 0) this.#options.onOrders(orders)
+    this.#changed.openUnsafe()
+  }
+}

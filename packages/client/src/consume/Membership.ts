@@ -1,0 +1,201 @@
+/**
+ * A member of a consumer group (KIP-848) that reads one topic, as a pure state machine. `Member.ts` is its shell.
+ *
+ * The shell asks `next` for one request at a time, and reports its outcome before it asks again. The work on the
+ * partitions gets its orders from `takeOrders`, and reports with `finish` and `release` at any time.
+ *
+ * **Invariants**
+ * - A commit covers only offsets that were reported as finished, or that the group had committed before.
+ * - The broker hears that a partition is free only after its work has ended and its finished offsets are committed.
+ * - A partition never has two runs of work at once, even across a lost membership.
+ */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
+
+export interface Position {
+  readonly partition: number
+  /** The next offset to handle. It is -1 if the group has none. */
+  readonly offset: number
+}
+
+export type Order =
+  | ({ readonly _tag: "Start" } & Position)
+  /** Begin no further record, and then call `release`. */
+  | { readonly _tag: "Stop"; readonly partition: number }
+  /** Another member may have the partition by now. End at once, and then call `release`. */
+  | { readonly _tag: "Abort"; readonly partition: number }
+
+export type Step =
+  | { readonly _tag: "Heartbeat"; readonly epoch: number; readonly owned: ReadonlyArray<number> }
+  | { readonly _tag: "Locate"; readonly epoch: number; readonly partitions: ReadonlyArray<number> }
+  | { readonly _tag: "Commit"; readonly epoch: number; readonly positions: ReadonlyArray<Position> }
+  /** Ask again at that time, or after any report. */
+  | { readonly _tag: "Wait"; readonly untilMs: number }
+  /** The last step. */
+  | { readonly _tag: "Leave" }
+
+export interface Heard {
+  readonly epoch: number
+  readonly intervalMs: number
+  /** Undefined if it has not changed. */
+  readonly assigned: ReadonlyArray<number> | undefined
+}
+
+interface Claim {
+  phase: "locating" | "running" | "stopping" | "stopped" | "aborting"
+  /** Invariant: committed <= finished. */
+  finished: number
+  committed: number
+}
+
+/** A crash repeats what was finished during this time, and during the commit's round trip. */
+export const COMMIT_INTERVAL_MS = 200
+const RETRY_PAUSE_MS = 100
+/** A member cannot learn its session timeout. By default that is nine intervals. */
+const LEASE_INTERVALS = 3
+const LEASE_MS_MIN = 1_000
+
+const isWorking = ({ phase }: Claim): boolean => phase === "running" || phase === "stopping"
+const isDirty = ({ finished, committed }: Claim): boolean => finished > committed
+
+export class Membership {
+  /** No record may begin from this time on, because the session may be about to expire. */
+  leaseEndMs: number = Number.NEGATIVE_INFINITY
+  readonly #claims = new Map<number, Claim>()
+  #orders: Array<Order> = []
+  #epoch = 0
+  #assigned: ReadonlySet<number> = new Set()
+  #heartbeatAtMs = Number.NEGATIVE_INFINITY
+  #commitAtMs = Number.NEGATIVE_INFINITY
+  #resumeAtMs = Number.NEGATIVE_INFINITY
+  #isLeaving = false
+
+  /** Whether only commits stand between the member and its last step. */
+  get isDrained(): boolean {
+    return this.#isLeaving && this.#claims.values().every(({ phase }) => phase === "stopped")
+  }
+
+  takeOrders(): ReadonlyArray<Order> {
+    const orders = this.#orders
+    this.#orders = []
+    return orders
+  }
+
+  next(nowMs: number): Step {
+    const epoch = this.#epoch
+    if (this.#isLeaving && this.#claims.size === 0) return { _tag: "Leave" }
+    if (this.#where(({ phase }) => phase === "aborting").length > 0)
+      return { _tag: "Wait", untilMs: Number.POSITIVE_INFINITY }
+    if (nowMs < this.#resumeAtMs) return { _tag: "Wait", untilMs: this.#resumeAtMs }
+    const dirty = this.#where(isDirty)
+    const isAwaited = dirty.some((partition) => this.#claims.get(partition)!.phase === "stopped")
+    const commitAtMs = dirty.length === 0 ? Number.POSITIVE_INFINITY : isAwaited ? nowMs : this.#commitAtMs
+    if (nowMs >= this.#heartbeatAtMs) return { _tag: "Heartbeat", epoch, owned: [...this.#claims.keys()] }
+    if (nowMs >= commitAtMs) {
+      const positions = dirty.map((partition) => ({ partition, offset: this.#claims.get(partition)!.finished }))
+      return { _tag: "Commit", epoch, positions }
+    }
+    const partitions = this.#where(({ phase }) => phase === "locating")
+    if (partitions.length > 0) return { _tag: "Locate", epoch, partitions }
+    return { _tag: "Wait", untilMs: Math.min(this.#heartbeatAtMs, commitAtMs) }
+  }
+
+  /** The lease counts from the time at which the heartbeat was sent, because the broker has seen it no earlier. */
+  heard({ epoch, intervalMs, assigned }: Heard, sent: { owned: ReadonlyArray<number>; atMs: number }, nowMs: number): void {
+    assert(epoch > 0, "a member of a group has an epoch")
+    this.#epoch = epoch
+    this.leaseEndMs = sent.atMs + Math.max(LEASE_MS_MIN, LEASE_INTERVALS * intervalMs)
+    const wasReleased = !this.#isLeaving && sent.owned.some((partition) => !this.#claims.has(partition))
+    this.#heartbeatAtMs = wasReleased ? nowMs : nowMs + Math.max(1, intervalMs)
+    if (assigned !== undefined) this.#assigned = new Set(assigned)
+    this.#reconcile()
+  }
+
+  located(positions: ReadonlyArray<Position>): void {
+    for (const { partition, offset } of positions) {
+      if (this.#claims.get(partition)?.phase !== "locating") continue
+      this.#claims.set(partition, { phase: "running", finished: offset, committed: offset })
+      this.#orders.push({ _tag: "Start", partition, offset })
+    }
+  }
+
+  committed(positions: ReadonlyArray<Position>, nowMs: number): void {
+    this.#commitAtMs = nowMs + COMMIT_INTERVAL_MS
+    for (const { partition, offset } of positions) {
+      const claim = this.#claims.get(partition)
+      if (claim === undefined || claim.phase === "aborting") continue
+      assert(offset <= claim.finished, "a commit covers only finished records")
+      claim.committed = offset
+    }
+    this.#reconcile()
+  }
+
+  /** The request may succeed later. After `isStale`, only a heartbeat can tell the member its epoch. */
+  failed(nowMs: number, isStale = false): void {
+    this.#resumeAtMs = nowMs + RETRY_PAUSE_MS
+    if (isStale) this.#heartbeatAtMs = nowMs
+  }
+
+  /** The group no longer counts this member, or will not take its commits. Returns the partitions that lose one. */
+  lost(): ReadonlyArray<number> {
+    const uncommitted = this.#where(isDirty)
+    this.#epoch = 0
+    this.#assigned = new Set()
+    this.leaseEndMs = Number.NEGATIVE_INFINITY
+    this.#heartbeatAtMs = Number.NEGATIVE_INFINITY
+    for (const [partition, claim] of this.#claims) {
+      if (isWorking(claim)) {
+        this.#claims.set(partition, { phase: "aborting", finished: -1, committed: -1 })
+        this.#orders.push({ _tag: "Abort", partition })
+      } else if (claim.phase !== "aborting") this.#claims.delete(partition)
+    }
+    return uncommitted
+  }
+
+  /** Every record below `offset` is handled. Returns whether `next` may have another answer now. */
+  finish(partition: number, offset: number): boolean {
+    const claim = this.#claims.get(partition)
+    assert(claim !== undefined && claim.phase !== "locating" && claim.phase !== "stopped", "only work finishes records")
+    if (claim.phase === "aborting") return false
+    assert(offset >= claim.finished, "records are finished in order")
+    const wasClean = !isDirty(claim)
+    claim.finished = offset
+    return wasClean
+  }
+
+  /** The work on a partition has ended. If it had no order to, the member leaves, so that another takes over. */
+  release(partition: number): void {
+    const claim = this.#claims.get(partition)
+    assert(claim !== undefined && claim.phase !== "locating" && claim.phase !== "stopped", "work ends once")
+    this.#isLeaving ||= claim.phase === "running"
+    claim.phase = "stopped"
+    this.#reconcile()
+  }
+
+  leave(): void {
+    this.#isLeaving = true
+    this.#reconcile()
+  }
+
+  #where(holds: (claim: Claim) => boolean): Array<number> {
+    return [...this.#claims].flatMap(([partition, claim]) => (holds(claim) ? partition : []))
+  }
+
+  /** A change of the owned partitions is reported at once, because the group waits for it. */
+  #reconcile(): void {
+    const isWanted = (partition: number): boolean => !this.#isLeaving && this.#assigned.has(partition)
+    for (const [partition, claim] of this.#claims) {
+      if (claim.phase === "running" && !isWanted(partition)) {
+        claim.phase = "stopping"
+        this.#orders.push({ _tag: "Stop", partition })
+      }
+      if (claim.phase === "stopped" ? isDirty(claim) : claim.phase !== "locating" || isWanted(partition)) continue
+      this.#claims.delete(partition)
+      if (!this.#isLeaving) this.#heartbeatAtMs = Number.NEGATIVE_INFINITY
+    }
+    for (const partition of this.#assigned) {
+      if (!isWanted(partition) || this.#claims.has(partition)) continue
+      this.#claims.set(partition, { phase: "locating", finished: -1, committed: -1 })
+      this.#heartbeatAtMs = Number.NEGATIVE_INFINITY
+    }
+  }
+}

@@ -1,0 +1,118 @@
+/** Reads a range of a topic without a group. Each partition's pages come in order, and the partitions take turns. */
+import { readOffsets, STABLE, START } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { brokerError, type ClientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { Range } from "@chronik-effect/client/consume/RangeRead.ts"
+import { Reader } from "@chronik-effect/client/consume/Reader.ts"
+import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
+import * as FiberSet from "effect/FiberSet"
+import * as Pull from "effect/Pull"
+import * as Queue from "effect/Queue"
+import type * as Scope from "effect/Scope"
+import type { Bound, Page, Problem, Scan, ScanOptions } from "../api/Engine.ts"
+import { pagesOf } from "./Pages.ts"
+import { CLOSED, run } from "./Problems.ts"
+import { patiently, waitingText } from "./Waiting.ts"
+
+type Failure = ClientError | Problem
+
+/** How often a scan that follows a whole topic looks for new partitions. */
+const DISCOVERY_MS = 5_000
+
+const advice = (start: number): string => `To go on without them, read the partition from offset ${start}.`
+
+const missingPartition = (topic: string, partition: number, count: number): Problem => ({
+  _tag: "Problem",
+  code: "CONFIG",
+  message: `Topic ${topic} has no partition ${partition}. It has ${count}, numbered from 0.`,
+  reason: { _tag: "invalid-config" }
+})
+
+/** Returns the ranges as they are now. An end beyond the log means the log's end. */
+const rangesOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { topic, partitions, from, to }: ScanOptions
+): Effect.fn.Return<ReadonlyArray<Range>, Failure> {
+  const { topicId, partitions: all } = yield* ensureTopic(client, topic, false)
+  const named = [from, to].flatMap((bound) => (typeof bound === "object" ? [...bound.keys()] : []))
+  const unknown = [...(partitions ?? []), ...named].find((partition) => partition >= all.length)
+  if (unknown !== undefined) return yield* Effect.fail(missingPartition(topic, unknown, all.length))
+  const places = [...new Set(partitions ?? all.keys())].map((partition) => ({ topic, partition }))
+  const logs = yield* readOffsets(client, places, { earliest: START, latest: STABLE })
+  const offsetsAt = Effect.fnUntraced(function* (bound: Bound, otherwise: "earliest" | "latest") {
+    if (typeof bound === "string") return logs.map((log) => log[bound])
+    if (typeof bound === "object") return places.map(({ partition }, at) => bound.get(partition) ?? logs[at]![otherwise])
+    const found = yield* readOffsets(client, places, { first: { ...STABLE, timestamp: bound } })
+    return found.map(({ first }, at) => (first < 0 ? logs[at]!.latest : first))
+  })
+  const starts = yield* offsetsAt(from, "earliest")
+  const ends = to === undefined ? undefined : yield* offsetsAt(to, "latest")
+  return places.map(({ partition }, at) => {
+    const end = ends === undefined ? Number.POSITIVE_INFINITY : Math.min(ends[at]!, logs[at]!.latest)
+    return { topic, topicId, partition, from: starts[at]!, end }
+  })
+})
+
+/** Offers each read undecoded, so that only the caller's current page takes memory. */
+const scanInto = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  options: ScanOptions,
+  reads: Queue.Queue<Iterator<Page | Problem>, Failure | Cause.Done>
+): Effect.fn.Return<void, Failure, Scope.Scope> {
+  const { topic, partitions, to, onWarning } = options
+  const ranges = yield* rangesOf(client, options)
+  const reader = new Reader(client, yield* Effect.scope, {
+    onWaiting: ({ partition }, error) => onWarning(waitingText(`${topic}-${partition}`, error))
+  })
+  const pump = Effect.fnUntraced(function* (whole: Range): Effect.fn.Return<void, ClientError> {
+    if (whole.from >= whole.end) return
+    const feed = reader.open(whole)
+    for (let range = whole; range.from < range.end; ) {
+      const read = yield* feed.take
+      yield* Queue.offer(reads, pagesOf(range, read, advice))
+      range = { ...range, from: read.nextOffset }
+    }
+    feed.close()
+  })
+  const pumpAll = Effect.forEach(ranges, pump, { concurrency: "unbounded", discard: true })
+  if (to !== undefined || partitions !== undefined) return yield* pumpAll
+  const later = yield* FiberSet.make<void, ClientError>()
+  const { topicId } = ranges[0]!
+  let known = ranges.length
+  const discover = Effect.gen(function* () {
+    yield* Effect.sleep(DISCOVERY_MS)
+    const now = yield* patiently(ensureTopic(client, topic, false), topic, onWarning)
+    if (now.topicId !== topicId)
+      return yield* notRetriable(brokerError(ErrorCode.UNKNOWN_TOPIC_ID, `Topic ${topic}`, "it was deleted."))
+    for (; known < now.partitions.length; known++)
+      yield* FiberSet.run(later, pump({ topic, topicId, partition: known, from: 0, end: Number.POSITIVE_INFINITY }))
+  })
+  yield* Effect.raceAllFirst([pumpAll, Effect.forever(discover), FiberSet.join(later)])
+})
+
+/** The scan ends with `scope` at the latest, and then fails. */
+export function startScan(client: KafkaClient, scope: Scope.Scope, options: ScanOptions): Scan {
+  const reads = Effect.runSync(Queue.bounded<Iterator<Page | Problem>, Failure | Cause.Done>(1))
+  const scan = Effect.scoped(scanInto(client, options, reads)).pipe(
+    Effect.matchCauseEffect({ onSuccess: () => Queue.end(reads), onFailure: (cause) => Queue.failCause(reads, cause) }),
+    Effect.onInterrupt(() => Queue.fail(reads, CLOSED))
+  )
+  const fiber = Fiber.runIn(Effect.runFork(scan), scope)
+  let pages: Iterator<Page | Problem> | undefined
+  const take = async (): Promise<Page | undefined> => {
+    for (;;) {
+      const next = pages?.next()
+      if (next?.done === false) {
+        if ("_tag" in next.value) throw next.value
+        return next.value
+      }
+      pages = await run(Pull.catchDone(Queue.take(reads), () => Effect.undefined))
+      if (pages === undefined) return undefined
+    }
+  }
+  return { take, close: () => run(Fiber.interrupt(fiber)) }
+}

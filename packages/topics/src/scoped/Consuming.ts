@@ -1,0 +1,77 @@
+/**
+ * `consume`: supervises one fiber per partition. If one of them fails, or the effect is interrupted, all stop gracefully:
+ * running handlers end, their offsets are committed, and the consumer leaves its group.
+ */
+import { TEST_STOP_MS } from "@chronik-effect/queue/scoped/WorkerFibers.ts"
+import * as Cause from "effect/Cause"
+import * as Clock from "effect/Clock"
+import * as Deferred from "effect/Deferred"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Fiber from "effect/Fiber"
+import * as Context from "effect/Context"
+import * as Tracer from "effect/Tracer"
+import * as Schedule from "effect/Schedule"
+import type { Claim, Engine, JoinOptions } from "../api/Engine.ts"
+import { attempt, attemptNow, type RecordError, TopicError } from "./Errors.ts"
+import { PartitionFiber, type Work } from "./PartitionFiber.ts"
+import { hasTracer } from "./Spans.ts"
+
+/** About 25 seconds in all. */
+export const DEFAULT_RETRY: Schedule.Schedule<unknown> = Schedule.exponential("100 millis").pipe(
+  Schedule.jittered,
+  Schedule.upTo({ times: 8 })
+)
+
+/** Returns a function that logs a warning of the engine with the caller's logger. */
+export const warnings: Effect.Effect<(message: string) => void> = Effect.map(
+  Effect.context<never>(),
+  (context) => (message) => void Effect.runForkWith(context)(Effect.logWarning(message))
+)
+
+export const consume = Effect.fnUntraced(function* <A, E, R>(
+  engine: Engine,
+  options: Omit<JoinOptions, "onClaim" | "onWarning">,
+  given: Pick<Work<A, E, R>, "format" | "handler" | "retry">
+): Effect.fn.Return<never, TopicError | RecordError<E>, R> {
+  const { topic, group } = options
+  const work: Work<A, E, R> = {
+    ...given,
+    engine,
+    topic,
+    group,
+    deadLetterTopic: options.deadLetter?.topic,
+    hasTracer: yield* Effect.withFiber((fiber) => Effect.succeed(hasTracer(fiber)))
+  }
+  // Each record has its own trace, so the handlers do not inherit the caller's span.
+  const fork = Effect.runForkWith(Context.omit(Tracer.ParentSpan)(yield* Effect.context<R>()) as Context.Context<R>)
+  const fibers = new Set<Fiber.Fiber<unknown, unknown>>()
+  const failed = Deferred.makeUnsafe<never, TopicError | RecordError<E>>()
+  const onClaim = (claim: Claim): (() => void) => {
+    const annotations = { topic, partition: claim.partition, group }
+    const fiber = fork(Effect.annotateLogs(new PartitionFiber(work, claim).run, annotations))
+    fibers.add(fiber)
+    fiber.addObserver((exit) => {
+      fibers.delete(fiber)
+      if (exit._tag === "Failure" && !Cause.hasInterruptsOnly(exit.cause))
+        Deferred.doneUnsafe(failed, Effect.failCause(exit.cause))
+      claim.release()
+    })
+    return () => fiber.interruptUnsafe()
+  }
+  const onWarning = yield* warnings
+  const timeoutMs = "adjust" in (yield* Clock.Clock) ? TEST_STOP_MS : undefined
+  const closed = new TopicError("CLOSED", `The consumer of ${topic} has stopped, because the layer of its Topics is closed.`)
+  return yield* Effect.acquireUseRelease(
+    attemptNow(() => engine.join({ ...options, onClaim, onWarning })),
+    ({ ended }) => Effect.raceFirst(Deferred.await(failed), Effect.andThen(attempt(() => ended), Effect.fail(closed))),
+    (consumer, exit) =>
+      Effect.gen(function* () {
+        consumer.stop(timeoutMs)
+        const left = yield* Effect.exit(attempt(() => consumer.ended))
+        yield* Fiber.awaitAll(fibers)
+        // Nobody awaits the result of an interrupted fiber, so a failure of the stop needs the log.
+        if (left._tag === "Failure" && Exit.hasInterrupts(exit)) yield* Effect.logError(left.cause)
+      })
+  )
+})

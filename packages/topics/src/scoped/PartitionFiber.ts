@@ -1,0 +1,168 @@
+/**
+ * The work on one partition: it passes the records to the handler in order, and retries failures.
+ *
+ * **Invariant** An offset is finished only if each record before it was handled successfully, or is a committed dead letter.
+ */
+import { header } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
+import { renderFailure } from "@chronik-effect/queue/api/Failures.ts"
+import type { NonEmptyReadonlyArray } from "effect/Array"
+import type * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Pull from "effect/Pull"
+import * as Schedule from "effect/Schedule"
+import type * as Schema from "effect/Schema"
+import type { Claim, Content, Engine, Page } from "../api/Engine.ts"
+import type { TopicRecord } from "../api/Types.ts"
+import { attempt, RecordError, TopicError } from "./Errors.ts"
+import { decodeSome, type Format, recordOf } from "./Records.ts"
+import { store } from "./Sending.ts"
+import { hasTrace, inProcessSpan } from "./Spans.ts"
+
+export type Handler<A, E, R> =
+  | { readonly size: undefined; readonly handle: (record: TopicRecord<A>) => Effect.Effect<unknown, E, R> }
+  | { readonly size: number; readonly handle: (records: NonEmptyReadonlyArray<TopicRecord<A>>) => Effect.Effect<unknown, E, R> }
+
+export interface Work<A, E, R> {
+  readonly engine: Engine
+  readonly topic: string
+  readonly format: Format<A>
+  readonly group: string
+  readonly handler: Handler<A, E, R>
+  readonly retry: Schedule.Schedule<unknown, RecordError<E>, never, R>
+  readonly deadLetterTopic: string | undefined
+  readonly hasTracer: boolean
+}
+
+type Failure<E> = E | Schema.SchemaError
+
+function deadLetterOf(original: ReadRecord, group: string, error: RecordError<unknown>): Content {
+  const { topic, partition, offset, attempts } = error
+  const fields = { topic, partition, offset, group, "delivery.count": attempts, message: renderFailure(error.cause).reason }
+  const own = Object.entries(fields).map(([name, text]) => header(DEAD_LETTER_HEADER_PREFIX + name, text))
+  const kept = original.headers.filter(({ key }) => !key.startsWith(DEAD_LETTER_HEADER_PREFIX))
+  return { key: original.key, value: original.value, headers: [...kept, ...own] }
+}
+
+export class PartitionFiber<A, E, R> {
+  readonly #work: Work<A, E, R>
+  readonly #claim: Claim
+  #page: Page
+  /** The index in the page of the first record that is not finished. */
+  #at = 0
+  /** The number of records in the current attempt. */
+  #count = 1
+
+  constructor(work: Work<A, E, R>, claim: Claim) {
+    this.#work = work
+    this.#claim = claim
+    this.#page = { partition: claim.partition, records: [], end: -1 }
+  }
+
+  /** Ends when the claim is stopping. */
+  readonly run: Effect.Effect<void, TopicError | RecordError<E>, R> = Effect.gen({ self: this }, function* () {
+    const claim = this.#claim
+    const size = this.#work.handler.size ?? 1
+    for (let page = yield* this.#take; page !== undefined; page = yield* this.#take) {
+      this.#page = page
+      for (this.#at = 0; this.#at < page.records.length; ) {
+        if ((claim.isStopping || !claim.hasLease) && !(yield* this.#mayBegin)) return
+        const exit = yield* this.#attempt(size)
+        if (exit._tag === "Success") this.#finish()
+        else if (!(yield* this.#recover(exit.cause))) return
+      }
+      claim.finish(page.end)
+    }
+  })
+
+  readonly #take: Effect.Effect<Page | undefined, TopicError> = attempt(() => this.#claim.take())
+
+  readonly #mayBegin: Effect.Effect<boolean> = Effect.map(
+    Effect.promise(() => this.#claim.awaitLease()),
+    () => !this.#claim.isStopping
+  )
+
+  #finish(): void {
+    this.#at += this.#count
+    this.#claim.finish(this.#page.records[this.#at - 1]!.offset + 1)
+  }
+
+  /** Handles up to `size` records, and sets `#count`. */
+  #attempt(size: number): Effect.Effect<Exit.Exit<unknown, Failure<E>>, never, R> {
+    const { topic, format, handler } = this.#work
+    const [page, at] = [this.#page, this.#at]
+    this.#count = 1
+    if (handler.size === undefined) {
+      const stored = page.records[at]!
+      const handle = (value: A) => handler.handle(recordOf(topic, page.partition, stored, value))
+      return Effect.exit(this.#traced(Effect.suspend(() => Effect.flatMapEager(format.decode(stored.value), handle))))
+    }
+    const handle = (records: NonEmptyReadonlyArray<TopicRecord<A>>) => {
+      this.#count = records.length
+      return this.#traced(Effect.suspend(() => handler.handle(records)))
+    }
+    return Effect.exit(Effect.flatMap(decodeSome(this.#work, page, at, size), handle))
+  }
+
+  #traced<B, E2>(handling: Effect.Effect<B, E2, R>): Effect.Effect<B, E2, R> {
+    const { topic, group, hasTracer } = this.#work
+    const { partition, records } = this.#page
+    if (!hasTracer && this.#count === 1 && !hasTrace(records[this.#at]!)) return handling
+    const own = records.slice(this.#at, this.#at + this.#count)
+    return hasTracer || own.some(hasTrace) ? inProcessSpan({ topic, group, partition }, own, handling) : handling
+  }
+
+  /** Retries the records of a failed attempt, until they are finished. Returns false if the claim stops before that. */
+  #recover(first: Cause.Cause<Failure<E>>): Effect.Effect<boolean, TopicError | RecordError<E>, R> {
+    return Effect.gen({ self: this }, function* () {
+      const { topic, retry, deadLetterTopic } = this.#work
+      const { partition, records } = this.#page
+      const place = { topic, partition, offset: records[this.#at]!.offset }
+      const stopping = Effect.promise(() => this.#claim.stopping)
+      const step = yield* Schedule.toStepWithSleep(retry)
+      let error = new RecordError<E>(place, 1, first)
+      for (;;) {
+        yield* Effect.logWarning(error.message)
+        const isDue = Pull.catchDone(Effect.as(step(error), true), () => Effect.succeed(false))
+        if (!(yield* Effect.raceFirst(isDue, Effect.as(stopping, true)))) break
+        if (!(yield* this.#mayBegin)) return false
+        const exit = yield* this.#attempt(this.#count)
+        if (exit._tag === "Success") {
+          this.#finish()
+          return true
+        }
+        error = new RecordError<E>(place, error.attempts + 1, exit.cause)
+      }
+      if (deadLetterTopic === undefined) return yield* error
+      return yield* this.#count === 1 ? this.#bury(deadLetterTopic, error) : this.#oneByOne()
+    })
+  }
+
+  /** Gives each record of a failed batch its own attempts, so that only those that fail become dead letters. */
+  #oneByOne(): Effect.Effect<boolean, TopicError | RecordError<E>, R> {
+    return Effect.gen({ self: this }, function* () {
+      for (const end = this.#at + this.#count; this.#at < end; ) {
+        if (!(yield* this.#mayBegin)) return false
+        const exit = yield* this.#attempt(1)
+        if (Exit.isSuccess(exit)) this.#finish()
+        else if (!(yield* this.#recover(exit.cause))) return false
+      }
+      return true
+    })
+  }
+
+  #bury(deadLetterTopic: string, error: RecordError<E>): Effect.Effect<true, TopicError> {
+    const { engine, group } = this.#work
+    const letter = deadLetterOf(this.#page.records[this.#at]!, group, error)
+    const unstored = ({ code, message, reason }: TopicError): TopicError =>
+      new TopicError(code, `Cannot write a dead letter to ${deadLetterTopic}. ${message} ${error.message}`, { cause: error, reason })
+    return store(engine, deadLetterTopic, [letter], true).pipe(
+      Effect.mapError(unstored),
+      Effect.map(() => this.#finish()),
+      Effect.andThen(Effect.logError(`${error.message}\nIt is now a dead letter in ${deadLetterTopic}.`)),
+      Effect.as(true as const)
+    )
+  }
+}

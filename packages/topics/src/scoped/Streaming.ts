@@ -1,0 +1,52 @@
+/** `stream`: the records of a range, without a group. It emits the records before one that does not decode, and then fails. */
+import type { NonEmptyReadonlyArray } from "effect/Array"
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import type * as Pull from "effect/Pull"
+import type * as Scope from "effect/Scope"
+import * as Stream from "effect/Stream"
+import type { Engine, Page, ScanOptions } from "../api/Engine.ts"
+import type { TopicRecord } from "../api/Types.ts"
+import { warnings } from "./Consuming.ts"
+import { attempt, attemptNow, RecordError, type TopicError } from "./Errors.ts"
+import { decodeSome, type Format } from "./Records.ts"
+
+type Records<A> = Pull.Pull<NonEmptyReadonlyArray<TopicRecord<A>>, TopicError | RecordError>
+
+const pullOf = Effect.fnUntraced(function* <A>(
+  engine: Engine,
+  format: Format<A>,
+  options: Omit<ScanOptions, "onWarning">
+): Effect.fn.Return<Records<A>, TopicError, Scope.Scope> {
+  const { topic } = options
+  const onWarning = yield* warnings
+  const scan = yield* Effect.acquireRelease(
+    attemptNow(() => engine.scan({ ...options, onWarning })),
+    ({ close }) => Effect.promise(close)
+  )
+  let page: Page | undefined
+  let at = 0
+  /** An interrupted pull leaves its page to the next. */
+  let taking: Promise<Page | undefined> | undefined
+  return Effect.gen(function* () {
+    while (page === undefined || at >= page.records.length) {
+      page = yield* attempt(() => (taking ??= scan.take()))
+      taking = undefined
+      at = 0
+      if (page === undefined) return yield* Cause.done()
+    }
+    const place = { topic, partition: page.partition, offset: page.records[at]!.offset }
+    const records = yield* Effect.mapError(
+      decodeSome({ topic, format }, page, at, page.records.length),
+      (error) => new RecordError<never>(place, 1, Cause.fail(error))
+    )
+    at += records.length
+    return records
+  })
+})
+
+export const streamOf = <A>(
+  engine: Engine,
+  format: Format<A>,
+  options: Omit<ScanOptions, "onWarning">
+): Stream.Stream<TopicRecord<A>, TopicError | RecordError> => Stream.scoped(Stream.fromPull(pullOf(engine, format, options)))
