@@ -38,7 +38,12 @@ const UNIT_ISOLATED = [
 /** A real broker and a real client. */
 const SMOKE = ["test/smoke/**/*.test.ts"]
 /** The test kit, share groups and the queue library, from source. Their brokers run inside the test process. */
-const TEST_KIT = ["packages/testkit/test/*.test.ts", "packages/queue/test/withBroker/*.test.ts", "packages/topics/test/*.test.ts", "test/share/*.test.ts"]
+const TEST_KIT = [
+  "packages/testkit/test/*.test.ts",
+  "packages/queue/test/withBroker/*.test.ts",
+  "packages/topics/test/*.test.ts",
+  "test/share/*.test.ts"
+]
 /** The longest model and crash tests of single modules. They run with the simulators, so that `npm test` stays quick. */
 const MODELS = [
   "packages/core/test/{group/consumer/ConsumerModel,protocol/RoundTrip,controller/Scale}.test.ts",

@@ -88,7 +88,10 @@ export async function buildLibraries(out: string): Promise<void> {
   const options = { platform: "node", treeshake: { propertyReadSideEffects: false } } as const
   const promises = await bundler({
     ...options,
-    input: { "queue/index": join(SOURCE, "queue/index.ts"), "topics/engine": join(SOURCE, "../../../topics/src/engine.ts") },
+    input: {
+      "queue/index": join(SOURCE, "queue/index.ts"),
+      "topics/engine": join(SOURCE, "../../../topics/src/engine.ts")
+    },
     plugins: [realTime, builtinsWithoutRequire]
   })
   // Line breaks are kept, because Node prints the source line of an uncaught error.
@@ -108,7 +111,10 @@ export async function buildLibraries(out: string): Promise<void> {
   })
   await promises.close()
   for (const file of output) if (file.type === "chunk" && file.isEntry) wrap(out, file.name, file)
-  for (const [module, engine] of [["queue/effect", "index"], ["topics/index", "engine"]]) {
+  for (const [module, engine] of [
+    ["queue/effect", "index"],
+    ["topics/index", "engine"]
+  ]) {
     const effects = await bundler({
       ...options,
       input: join(SOURCE, `${module}.ts`),

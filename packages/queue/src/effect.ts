@@ -59,7 +59,7 @@ const make = Effect.fnUntraced(function* (
   options: JobQueueOptions<string>
 ): Effect.fn.Return<JobQueue, QueueError, Scope.Scope> {
   const queueScope = yield* Effect.scope
-  const queue = yield* connectLayer(connectOptionsOf("JobQueue.layer()", options), {
+  const queue = yield* connectLayer<Queue, QueueError>(connectOptionsOf(options), {
     service: "JobQueue",
     open: connectQueue,
     attempt,

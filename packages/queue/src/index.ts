@@ -19,6 +19,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
+import { clientOptionsOf } from "./api/ClientOptions.ts"
 import {
   abortable,
   callback,
@@ -29,7 +30,6 @@ import {
   STOP_OPTIONS,
   WORK_OPTIONS
 } from "./api/OptionChecks.ts"
-import { clientOptionsOf } from "./api/ClientOptions.ts"
 import { QueueError } from "./api/QueueError.ts"
 import { recordOf } from "./api/Records.ts"
 import { queueErrorOf } from "./api/Reports.ts"

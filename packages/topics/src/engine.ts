@@ -42,7 +42,10 @@ function engineOf(client: KafkaClient, scope: Scope.Closeable): Engine {
 /** Rejects if no broker accepts the connection. */
 export async function connectEngine(options: ConnectOptions): Promise<Engine> {
   const scope = Scope.makeUnsafe()
-  const clientOptions = clientOptionsOf("Topics.layer()", { ...options, clientId: options.clientId ?? "chronik-effect-topics" })
+  const clientOptions = clientOptionsOf("Topics.layer()", {
+    ...options,
+    clientId: options.clientId ?? "chronik-effect-topics"
+  })
   const connect = makeKafkaClient(clientOptions).pipe(
     Effect.tap((client) => client.retry(() => client.metadata([]))),
     Effect.map((client) => engineOf(client, scope)),

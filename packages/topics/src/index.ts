@@ -35,7 +35,14 @@ import type { BatchOptions, ConsumeOptions, StreamOptions, TopicsConfig, TopicsO
 
 export type { EncodedRecord, SendOptions, Sent, TopicErrorCode, TopicOptions, TopicRecord } from "./api/Types.ts"
 export { RecordError, TopicError } from "./scoped/Errors.ts"
-export type { BatchOptions, ConsumeOptions, Position, StreamOptions, TopicsConfig, TopicsOptions } from "./scoped/Types.ts"
+export type {
+  BatchOptions,
+  ConsumeOptions,
+  Position,
+  StreamOptions,
+  TopicsConfig,
+  TopicsOptions
+} from "./scoped/Types.ts"
 
 /** The connection that all topics of a program share. It has no public members: test with a broker of the test kit. */
 export interface Topics {
@@ -47,7 +54,10 @@ export interface Topic<A> {
   /** Completes when the record is committed. Sends that wait at the same time share their requests. */
   readonly send: (value: A, options?: SendOptions) => Effect.Effect<Sent, TopicError, Topics>
   /** Like `send`. Values with the same key are stored in their order. It is not atomic. */
-  readonly sendAll: (values: Iterable<A>, options?: SendOptions) => Effect.Effect<ReadonlyArray<Sent>, TopicError, Topics>
+  readonly sendAll: (
+    values: Iterable<A>,
+    options?: SendOptions
+  ) => Effect.Effect<ReadonlyArray<Sent>, TopicError, Topics>
   /**
    * Handles the topic's records as a member of a group, each partition in order. It runs until it fails or is interrupted,
    * and then lets the running handlers end, commits their offsets, and leaves the group.
@@ -70,11 +80,14 @@ export interface Topic<A> {
 
 const BATCH_SIZE = 500
 const SCHEMA: Check = satisfying("an Effect Schema", Schema.isSchema)
-const VALUES: Check = satisfying("an array or another iterable", (all) => Predicate.isIterable(all) && typeof all !== "string")
+const VALUES: Check = satisfying(
+  "an array or another iterable",
+  (all) => Predicate.isIterable(all) && typeof all !== "string"
+)
 
 const make = (options: TopicsOptions<string>) =>
   Effect.suspend(() =>
-    connectLayer(connectOptionsOf("Topics.layer()", options), {
+    connectLayer<Engine, TopicError>(connectOptionsOf(options, "Topics.layer()"), {
       service: "Topics",
       open: connectEngine,
       attempt,
@@ -114,7 +127,8 @@ function topicOf<A>(caller: string, topic: string, format: Format<A>, options: T
     })
   return {
     name: topic,
-    send: (value, how) => Effect.flatMap(connected, (engine) => Effect.map(sendAll(engine, definition, [value], how), first)),
+    send: (value, how) =>
+      Effect.flatMap(connected, (engine) => Effect.map(sendAll(engine, definition, [value], how), first)),
     sendAll: (values, how) =>
       Effect.flatMap(connected, (engine) => {
         checkArgument("sendAll()", "values", values, VALUES)
@@ -126,7 +140,8 @@ function topicOf<A>(caller: string, topic: string, format: Format<A>, options: T
       handle: (records: NonEmptyReadonlyArray<TopicRecord<A>>) => Effect.Effect<unknown, E, R>,
       how: BatchOptions<E, R1>
     ) => consumeWith<E, R | R1>("consumeBatches()", { size: how?.size ?? BATCH_SIZE, handle }, how, CONSUME_BATCHES),
-    stream: (how = {}) => Stream.unwrap(Effect.map(connected, (engine) => streamOf(engine, format, scanOptionsOf(topic, how)))),
+    stream: (how = {}) =>
+      Stream.unwrap(Effect.map(connected, (engine) => streamOf(engine, format, scanOptionsOf(topic, how)))),
     encode: (value, how) => Effect.suspend(() => Effect.map(encodeAll(definition, [value], how), first)),
     decode: (value) => Effect.suspend(() => format.decode(value))
   }

@@ -137,7 +137,8 @@ export class Member {
       this.#failure ??= error
       machine.lost()
       machine.leave()
-    } else if (nowMs >= (this.#noticeAtMs ??= nowMs + NOTICE_INTERVAL_MS)) {
+    } else if (this.#noticeAtMs === undefined) this.#noticeAtMs = nowMs + NOTICE_INTERVAL_MS
+    else if (nowMs >= this.#noticeAtMs) {
       this.#noticeAtMs = nowMs + 6 * NOTICE_INTERVAL_MS
       this.#options.onNotice({ _tag: "Waiting", error })
     }

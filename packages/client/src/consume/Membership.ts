@@ -100,7 +100,11 @@ export class Membership {
   }
 
   /** The lease counts from the time at which the heartbeat was sent, because the broker has seen it no earlier. */
-  heard({ epoch, intervalMs, assigned }: Heard, sent: { owned: ReadonlyArray<number>; atMs: number }, nowMs: number): void {
+  heard(
+    { epoch, intervalMs, assigned }: Heard,
+    sent: { owned: ReadonlyArray<number>; atMs: number },
+    nowMs: number
+  ): void {
     assert(epoch > 0, "a member of a group has an epoch")
     this.#epoch = epoch
     this.leaseEndMs = sent.atMs + Math.max(LEASE_MS_MIN, LEASE_INTERVALS * intervalMs)

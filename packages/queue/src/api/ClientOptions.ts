@@ -30,7 +30,10 @@ const loginOf = (sasl: SaslOptions | OAuthOptions): KafkaClientOptions["login"] 
     : { user: sasl.username, password: sasl.password, mechanism: sasl.mechanism }
 
 /** Throws a `QueueError` if the certificates or the key are invalid. */
-export const clientOptionsOf = (caller: string, { brokers, clientId, requestTimeoutMs, tls, sasl }: ConnectOptions): KafkaClientOptions => ({
+export const clientOptionsOf = (
+  caller: string,
+  { brokers, clientId, requestTimeoutMs, tls, sasl }: ConnectOptions
+): KafkaClientOptions => ({
   bootstrap: brokers.join(),
   clientId: clientId ?? "chronik-effect-queue",
   // Requests carry their timeout in 32 bits.

@@ -75,7 +75,10 @@ function loginOf(sasl: JobQueueOptions<string>["sasl"]): unknown {
   return { ...sasl, mechanism: sasl.mechanism, token }
 }
 
-export function connectOptionsOf(caller: string, options: JobQueueOptions<string>): Partial<Plain.ConnectOptions> {
+export function connectOptionsOf(
+  options: JobQueueOptions<string>,
+  caller = "JobQueue.layer()"
+): Partial<Plain.ConnectOptions> {
   checkArgument(caller, "options", options, LAYER)
   const { brokers, clientId, tls, sasl } = options
   const plain = {

@@ -2,7 +2,7 @@
  * The contract between the library's two halves. The engine has its own copy of `effect` and runs in real time, so a
  * `TestClock` stops no heartbeat. Handlers, schemas and spans belong to the caller's copy. Only plain values cross.
  */
-import type { RecordHeader, ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import type { ReadRecord, RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import type { Sent, TopicErrorCode } from "./Types.ts"
 
 export interface Content {

@@ -8,8 +8,8 @@ import { Reader } from "@chronik-effect/client/consume/Reader.ts"
 import { RETENTION_MS } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { createLike, growLike, requireAccess } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
-import { TIMER_MS_MAX } from "@chronik-effect/queue/api/OptionChecks.ts"
 import { randomUUID } from "@chronik-effect/queue/api/Host.ts"
+import { TIMER_MS_MAX } from "@chronik-effect/queue/api/OptionChecks.ts"
 import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -36,7 +36,8 @@ function noticeText({ topic, group }: JoinOptions, notice: Notice): string {
   const who = `The consumer of ${topic} in group ${group}`
   const why = notice.error.message
   if (notice._tag === "Waiting") return `${who} cannot reach its coordinator, and keeps trying. ${why}`
-  if (notice._tag === "NotLeft") return `${who} could not leave, so its partitions move when its session expires. ${why}`
+  if (notice._tag === "NotLeft")
+    return `${who} could not leave, so its partitions move when its session expires. ${why}`
   const { uncommitted } = notice
   const repeats = uncommitted.length > 0 ? ` Handled records of partitions ${uncommitted.join(", ")} may repeat.` : ""
   return `${who} has lost its partitions.${repeats} ${why}`

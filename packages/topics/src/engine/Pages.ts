@@ -30,7 +30,8 @@ export function* pagesOf(range: Range, read: RangeRead, advice: (start: number) 
       bytes = 0
     }
     const found = recordsIn([batch], range)
-    if (found instanceof ClientError) return yield problemOf(found.with({ message: `${topic}-${partition}: ${found.message}` }))
+    if (found instanceof ClientError)
+      return yield problemOf(found.with({ message: `${topic}-${partition}: ${found.message}` }))
     for (const record of found) {
       records.push(record)
       bytes += sizeOf(record)

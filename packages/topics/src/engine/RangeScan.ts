@@ -45,7 +45,8 @@ const rangesOf = Effect.fnUntraced(function* (
   const logs = yield* readOffsets(client, places, { earliest: START, latest: STABLE })
   const offsetsAt = Effect.fnUntraced(function* (bound: Bound, otherwise: "earliest" | "latest") {
     if (typeof bound === "string") return logs.map((log) => log[bound])
-    if (typeof bound === "object") return places.map(({ partition }, at) => bound.get(partition) ?? logs[at]![otherwise])
+    if (typeof bound === "object")
+      return places.map(({ partition }, at) => bound.get(partition) ?? logs[at]![otherwise])
     const found = yield* readOffsets(client, places, { first: { ...STABLE, timestamp: bound } })
     return found.map(({ first }, at) => (first < 0 ? logs[at]!.latest : first))
   })
@@ -71,7 +72,7 @@ const scanInto = Effect.fnUntraced(function* (
   const pump = Effect.fnUntraced(function* (whole: Range): Effect.fn.Return<void, ClientError> {
     if (whole.from >= whole.end) return
     const feed = reader.open(whole)
-    for (let range = whole; range.from < range.end; ) {
+    for (let range = whole; range.from < range.end;) {
       const read = yield* feed.take
       yield* Queue.offer(reads, pagesOf(range, read, advice))
       range = { ...range, from: read.nextOffset }

@@ -1,6 +1,11 @@
 /** Passes the records of `send` to the producer, and collects their results. It creates no fiber. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { type BatchingProducer, type Pending, type Stored, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
+import {
+  type BatchingProducer,
+  type Pending,
+  type Stored,
+  sizeOf
+} from "@chronik-effect/client/produce/BatchingProducer.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import type * as Exit from "effect/Exit"
@@ -42,7 +47,10 @@ class Call {
         ? problemOf(error.success)
         : { _tag: "Problem", code: "BROKER", message: Cause.pretty(cause), reason: { _tag: "producer-failed" } }
     if (this.#stored === 0) return problem
-    return { ...problem, message: `Only ${this.#stored} of ${this.#sent.length} records were confirmed. ${problem.message}` }
+    return {
+      ...problem,
+      message: `Only ${this.#stored} of ${this.#sent.length} records were confirmed. ${problem.message}`
+    }
   }
 }
 

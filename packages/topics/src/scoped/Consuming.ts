@@ -5,13 +5,13 @@
 import { TEST_STOP_MS } from "@chronik-effect/queue/scoped/WorkerFibers.ts"
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
+import * as Context from "effect/Context"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
-import * as Context from "effect/Context"
-import * as Tracer from "effect/Tracer"
 import * as Schedule from "effect/Schedule"
+import * as Tracer from "effect/Tracer"
 import type { Claim, Engine, JoinOptions } from "../api/Engine.ts"
 import { attempt, attemptNow, type RecordError, TopicError } from "./Errors.ts"
 import { PartitionFiber, type Work } from "./PartitionFiber.ts"
@@ -61,10 +61,20 @@ export const consume = Effect.fnUntraced(function* <A, E, R>(
   }
   const onWarning = yield* warnings
   const timeoutMs = "adjust" in (yield* Clock.Clock) ? TEST_STOP_MS : undefined
-  const closed = new TopicError("CLOSED", `The consumer of ${topic} has stopped, because the layer of its Topics is closed.`)
+  const closed = new TopicError(
+    "CLOSED",
+    `The consumer of ${topic} has stopped, because the layer of its Topics is closed.`
+  )
   return yield* Effect.acquireUseRelease(
     attemptNow(() => engine.join({ ...options, onClaim, onWarning })),
-    ({ ended }) => Effect.raceFirst(Deferred.await(failed), Effect.andThen(attempt(() => ended), Effect.fail(closed))),
+    ({ ended }) =>
+      Effect.raceFirst(
+        Deferred.await(failed),
+        Effect.andThen(
+          attempt(() => ended),
+          Effect.fail(closed)
+        )
+      ),
     (consumer, exit) =>
       Effect.gen(function* () {
         consumer.stop(timeoutMs)

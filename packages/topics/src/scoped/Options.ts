@@ -84,6 +84,8 @@ export function scanOptionsOf(topic: string, options: StreamOptions): Omit<ScanO
   checkArgument("stream()", "options", options, STREAM)
   const { from = "earliest", to = "latest", partitions } = options
   if (from === "latest" && to === "latest")
-    throw new TypeError('stream(): from "latest" to "latest" is always empty. To wait for new records, add to: "never".')
+    throw new TypeError(
+      'stream(): from "latest" to "latest" is always empty. To wait for new records, add to: "never".'
+    )
   return { topic, partitions, from: boundOf(from), to: to === "never" ? undefined : boundOf(to) }
 }

@@ -23,7 +23,10 @@ import { hasTrace, inProcessSpan } from "./Spans.ts"
 
 export type Handler<A, E, R> =
   | { readonly size: undefined; readonly handle: (record: TopicRecord<A>) => Effect.Effect<unknown, E, R> }
-  | { readonly size: number; readonly handle: (records: NonEmptyReadonlyArray<TopicRecord<A>>) => Effect.Effect<unknown, E, R> }
+  | {
+      readonly size: number
+      readonly handle: (records: NonEmptyReadonlyArray<TopicRecord<A>>) => Effect.Effect<unknown, E, R>
+    }
 
 export interface Work<A, E, R> {
   readonly engine: Engine
@@ -40,7 +43,14 @@ type Failure<E> = E | Schema.SchemaError
 
 function deadLetterOf(original: ReadRecord, group: string, error: RecordError<unknown>): Content {
   const { topic, partition, offset, attempts } = error
-  const fields = { topic, partition, offset, group, "delivery.count": attempts, message: renderFailure(error.cause).reason }
+  const fields = {
+    topic,
+    partition,
+    offset,
+    group,
+    "delivery.count": attempts,
+    message: renderFailure(error).reason
+  }
   const own = Object.entries(fields).map(([name, text]) => header(DEAD_LETTER_HEADER_PREFIX + name, text))
   const kept = original.headers.filter(({ key }) => !key.startsWith(DEAD_LETTER_HEADER_PREFIX))
   return { key: original.key, value: original.value, headers: [...kept, ...own] }
@@ -67,7 +77,7 @@ export class PartitionFiber<A, E, R> {
     const size = this.#work.handler.size ?? 1
     for (let page = yield* this.#take; page !== undefined; page = yield* this.#take) {
       this.#page = page
-      for (this.#at = 0; this.#at < page.records.length; ) {
+      for (this.#at = 0; this.#at < page.records.length;) {
         if ((claim.isStopping || !claim.hasLease) && !(yield* this.#mayBegin)) return
         const exit = yield* this.#attempt(size)
         if (exit._tag === "Success") this.#finish()
@@ -143,7 +153,7 @@ export class PartitionFiber<A, E, R> {
   /** Gives each record of a failed batch its own attempts, so that only those that fail become dead letters. */
   #oneByOne(): Effect.Effect<boolean, TopicError | RecordError<E>, R> {
     return Effect.gen({ self: this }, function* () {
-      for (const end = this.#at + this.#count; this.#at < end; ) {
+      for (const end = this.#at + this.#count; this.#at < end;) {
         if (!(yield* this.#mayBegin)) return false
         const exit = yield* this.#attempt(1)
         if (Exit.isSuccess(exit)) this.#finish()
@@ -157,7 +167,10 @@ export class PartitionFiber<A, E, R> {
     const { engine, group } = this.#work
     const letter = deadLetterOf(this.#page.records[this.#at]!, group, error)
     const unstored = ({ code, message, reason }: TopicError): TopicError =>
-      new TopicError(code, `Cannot write a dead letter to ${deadLetterTopic}. ${message} ${error.message}`, { cause: error, reason })
+      new TopicError(code, `Cannot write a dead letter to ${deadLetterTopic}. ${message} ${error.message}`, {
+        cause: error,
+        reason
+      })
     return store(engine, deadLetterTopic, [letter], true).pipe(
       Effect.mapError(unstored),
       Effect.map(() => this.#finish()),

@@ -1,8 +1,8 @@
 /** Converts between a topic's values and Kafka's records. */
 import { checkArgument } from "@chronik-effect/core/base/Arguments.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { headerOf, wellFormed } from "@chronik-effect/queue/api/Records.ts"
-import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { isArrayNonEmpty, type NonEmptyReadonlyArray } from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"

@@ -65,7 +65,9 @@ export function sendAll<A>(
   options: SendOptions | undefined
 ): Effect.Effect<ReadonlyArray<Sent>, TopicError> {
   const send = (trace?: SendOptions["headers"]) =>
-    Effect.flatMapEager(encodeAll(definition, values, options, trace), (records) => store(engine, definition.topic, records))
+    Effect.flatMapEager(encodeAll(definition, values, options, trace), (records) =>
+      store(engine, definition.topic, records)
+    )
   return Effect.withFiber((fiber) =>
     isTraced(fiber)
       ? inSendSpan(definition.topic, (trace, span) =>

@@ -47,7 +47,9 @@ export function inProcessSpan<A, E, R>(
     "messaging.operation.type": "process",
     "messaging.consumer.group.name": group,
     "messaging.destination.partition.id": `${partition}`,
-    ...(isBatch ? { "messaging.batch.message_count": records.length } : { "messaging.kafka.offset": records[0]!.offset })
+    ...(isBatch
+      ? { "messaging.batch.message_count": records.length }
+      : { "messaging.kafka.offset": records[0]!.offset })
   }
   const parent = isBatch ? undefined : senders[0]
   const links = isBatch ? senders.map((span) => ({ span, attributes: {} })) : undefined

@@ -49,4 +49,5 @@ export const streamOf = <A>(
   engine: Engine,
   format: Format<A>,
   options: Omit<ScanOptions, "onWarning">
-): Stream.Stream<TopicRecord<A>, TopicError | RecordError> => Stream.scoped(Stream.fromPull(pullOf(engine, format, options)))
+): Stream.Stream<TopicRecord<A>, TopicError | RecordError> =>
+  Stream.scoped(Stream.fromPull(pullOf(engine, format, options)))
