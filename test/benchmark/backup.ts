@@ -18,7 +18,7 @@ import { parseArgs } from "node:util"
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { TopicReader } from "@chronik-effect/client/consume/TopicReader.ts"
+import { readPage } from "@chronik-effect/client/jobs/Pages.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -98,10 +98,11 @@ const hashesOf = (client: KafkaClient, topic: string) =>
   Effect.forEach(PARTITIONS, (partition) =>
     Effect.gen(function* () {
       const end = yield* Admin.lastStableOffset(client, topic, partition)
-      const reader = new TopicReader(client, topic, new Map([[partition, 0]]))
       const hash = createHash("sha256")
-      while (reader.positions.get(partition)! < end) {
-        for (const record of yield* reader.round([partition])) addTo(hash, record)
+      for (let from = 0; from < end;) {
+        const page = yield* readPage(client, { topic, partition, from, end })
+        for (const record of page.records) addTo(hash, record)
+        from = page.end
       }
       return hash.digest("hex")
     })

@@ -1,9 +1,9 @@
 /** Compares what a cluster serves with an old log. Each function returns the first difference, or undefined. */
 import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { Effect } from "effect"
+import { readPartition } from "../support/ReadRecords.ts"
 import type { OldLog } from "./OldLogs.ts"
 
 /** A record may be missing only if a later one has its key. */

@@ -4,9 +4,9 @@
  */
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { readPartition as readRecords } from "@chronik-effect/client/consume/Fetch.ts"
 import { Effect } from "effect"
 import { type Contact, clientOptions } from "./cluster/Contact.ts"
+import { readPartition as readRecords } from "./ReadRecords.ts"
 
 export const readPartition = (
   contact: Contact,

@@ -1,7 +1,7 @@
 import { boundsAt, everyBound, requireEnds } from "@chronik-effect/client/admin/LogBounds.ts"
 import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { TopicReader } from "@chronik-effect/client/consume/TopicReader.ts"
+import { TopicPages } from "@chronik-effect/client/consume/TopicPages.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
@@ -133,7 +133,10 @@ it("fails if the log was truncated and has grown again", { timeout: 120_000 }, a
   await cluster.restart(first!)
   await cluster.produce(topic, [{ value: "other" }, { value: "more" }])
   const read = withClient(cluster.bootstrap, (client) =>
-    new TopicReader(client, topic, new Map([[0, 0]]), { ends }).round([0])
+    Effect.flatMap(
+      client.placement(topic),
+      ({ topicId }) => new TopicPages(client, client.scope, { topic, topicId, starts: new Map([[0, 0]]), ends }).next
+    )
   )
   await expect(read).rejects.toThrow("The log of regrown-0 was truncated")
 })
@@ -147,14 +150,15 @@ it("decodes only a part of a fetch that is a thousand times its size, and skips 
       const producer = yield* makeProducer(client, { codec: Codec.GZIP })
       const records = [{ key: null, value: Buffer.alloc(900_000), timestamp: Date.now() }]
       for (let i = 0; i < 60; i++) yield* producer.send(topic, i % 4, records)
-      const reader = new TopicReader(client, topic, new Map([0, 0, 0, 0].entries()))
+      const { topicId } = yield* client.placement(topic)
+      const pages = new TopicPages(client, client.scope, { topic, topicId, starts: new Map([0, 0, 0, 0].entries()) })
       const found = []
-      while (reader.positions.values().some((offset) => offset < 15))
-        found.push((yield* reader.round([0, 1, 2, 3])).map(({ partition, offset }) => 15 * partition + offset))
+      while (found.flat().length < 60)
+        found.push((yield* pages.next).map(({ partition, offset }) => 15 * partition + offset))
       return found
     })
   )
-  expect(rounds.map(({ length }) => length)).toEqual([19, 19, 19, 3])
+  expect(rounds.map(({ length }) => length)).toEqual(Array(30).fill(2))
   expect(rounds.flat().sort((a, b) => a - b)).toEqual(Array.from({ length: 60 }, (_, i) => i))
 })
 

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import * as Effect from "effect/Effect"
 import { describe, expect, it } from "vitest"
+import { readPartition } from "../../../test/support/ReadRecords.ts"
 import { type Broker, startBroker } from "../src/index.ts"
 
 const using = <A>(broker: Broker, use: (client: KafkaClient) => Effect.Effect<A, unknown>): Promise<A> =>

@@ -5,9 +5,9 @@ import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { LATEST, lastStableOffset, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { Effect } from "effect"
 import type { Nodes } from "../../support/cluster/Nodes.ts"
+import { readPartition } from "../../support/ReadRecords.ts"
 import {
   ACCOUNTS,
   AUDITORS,

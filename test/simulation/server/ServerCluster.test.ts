@@ -1,10 +1,10 @@
 /** A smoke test of real nodes in the simulator. */
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect, Exit } from "effect"
 import { expect, it } from "vitest"
+import { readPartition } from "../../support/ReadRecords.ts"
 import { drawOptions } from "../kernel/DrawOptions.ts"
 import { Kernel } from "../kernel/Kernel.ts"
 import { Trace } from "../kernel/Trace.ts"

@@ -5,9 +5,8 @@
 import { rmSync } from "node:fs"
 import { createTopic, lastStableOffset, topicConfigs } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
-import { copyTopics } from "@chronik-effect/transfer/backup/Backup.ts"
+import { copyTopics } from "@chronik-effect/transfer/backup/BackupCopy.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
 import { checkBackupRestore } from "@chronik-effect/transfer/backup/Restore.ts"
 import { verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
@@ -15,6 +14,7 @@ import { Clock, Effect, Exit } from "effect"
 import { afterAll, expect, it } from "vitest"
 import { TerminalProgress } from "../../../packages/cli/src/render/TerminalProgress.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { readPartition } from "../../support/ReadRecords.ts"
 import { playScene, type Scene } from "./scenes/Scene.ts"
 
 const RECORDS = 10

@@ -22,6 +22,11 @@ export interface OutputFormat {
 const shown = (bytes: Uint8Array | null, decoded: Decoded | undefined): Uint8Array | null =>
   decoded?.json === undefined ? bytes : Buffer.from(escapedJson(decoded.json))
 
+function jsonLineOf(topic: string, partition: number, record: ReadRecord, decoded: DecodedParts | undefined): string {
+  const line = recordAsJson(topic, partition, record)
+  return `${escapedJson(decoded === undefined ? line : withDecodedFields(line, decoded))}\n`
+}
+
 const partsOf = (
   topic: string,
   partition: number,
@@ -29,10 +34,6 @@ const partsOf = (
   form: OutputFormat,
   decoded: DecodedParts | undefined
 ): ReadonlyArray<RecordPiece> => {
-  if (form.json) {
-    const line = recordAsJson(topic, partition, stored)
-    return [Buffer.from(`${escapedJson(decoded === undefined ? line : withDecodedFields(line, decoded))}\n`)]
-  }
   const record =
     decoded === undefined
       ? stored
@@ -50,6 +51,10 @@ export async function writeRecords(
   form: OutputFormat,
   decoded: ReadonlyArray<DecodedParts> = []
 ): Promise<void> {
-  const pieces = records.flatMap((record, at) => partsOf(topic, partition, record, form, decoded[at]))
-  if (pieces.length > 0) await stdout.writeRecords(pieces)
+  if (records.length === 0) return
+  await stdout.writeRecords(
+    form.json
+      ? [Buffer.from(records.map((record, at) => jsonLineOf(topic, partition, record, decoded[at])).join(""))]
+      : records.flatMap((record, at) => partsOf(topic, partition, record, form, decoded[at]))
+  )
 }

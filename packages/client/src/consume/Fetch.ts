@@ -1,5 +1,5 @@
 /**
- * Fetches whole batches, and reads their records. To read up to an end, use `RangeReader.ts`.
+ * Fetches whole batches, and reads their records. To read up to an end, use `Reader.ts`.
  *
  * It uses no fetch sessions: each request names its partitions. Every batch's CRC is verified before its records
  * are read.
@@ -16,11 +16,9 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type ReadRecord, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { onTopic } from "@chronik-effect/core/security/Denial.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
-import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
-import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 export interface FetchPlace {
   readonly topic: string
@@ -62,7 +60,6 @@ export interface Fetched extends FetchedRecords {
 }
 
 const READ_COMMITTED = 1
-const FETCH_BYTES = 4 * 1024 * 1024
 /** The last version that identifies topics by name. */
 const BY_NAME_MAX = 12
 /** The decompression limit. No batch that a broker accepts decompresses to more than this. */
@@ -231,44 +228,3 @@ export function recordsIn(
   }
   return records
 }
-
-/**
- * Returns every record in [from, end) of a partition, in order, or fails. For tests and small topics.
- * With `enough`, it stops after the fetch that brings it to that many records.
- */
-export const readPartition = (
-  client: KafkaClient,
-  topic: string,
-  partition: number,
-  from: number,
-  end: number,
-  enough: number = Number.POSITIVE_INFINITY
-): Effect.Effect<ReadonlyArray<ReadRecord>, ClientError> =>
-  Effect.gen(function* () {
-    const records: Array<ReadRecord> = []
-    const take = collectRecords(records, (offset) => offset >= from && offset < end)
-    let offset = from
-    let stalledMs: number | undefined
-    while (offset < end && records.length < enough) {
-      const fetched = yield* client.atLeader(topic, partition, (connection) =>
-        Effect.flatMap(client.placement(topic), ({ topicId }) =>
-          fetchOnce(connection, {
-            topic,
-            topicId,
-            partition,
-            offset,
-            maxBytes: FETCH_BYTES,
-            minBytes: 1,
-            maxWaitMs: 500
-          })
-        )
-      )
-      const next = visitBatches(fetched, offset, take)
-      if (typeof next !== "number") return yield* next
-      const nowMs = yield* monotonicMs
-      stalledMs = next > offset ? undefined : (stalledMs ?? nowMs)
-      if (nowMs - (stalledMs ?? nowMs) > client.timeoutMs) return yield* noRecordsError(topic, partition, offset)
-      offset = next
-    }
-    return records
-  })

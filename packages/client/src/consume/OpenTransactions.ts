@@ -7,7 +7,7 @@ import { plural } from "@chronik-effect/core/text/Plural.ts"
 import * as Effect from "effect/Effect"
 import type { TopicPartition } from "../admin/GroupAdmin.ts"
 import { boundsAt, everyBound } from "../admin/LogBounds.ts"
-import { LATEST, lastStableOffset, listOffset } from "../admin/TopicAdmin.ts"
+import { END, LATEST, readOffsets, STABLE } from "../admin/LogOffsets.ts"
 import { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
@@ -54,15 +54,22 @@ export const watchOpenTransactions = Effect.fnUntraced(function* (
   partitions: ReadonlyArray<number>
 ): Effect.fn.Return<(ends: Ends) => Effect.Effect<Findings, ClientError>, ClientError> {
   const watermarks = yield* boundsAt(client, topic, partitions, LATEST, READ_UNCOMMITTED)
-  const hiddenIn = Effect.fnUntraced(function* ([partition, end]: Ends[number]) {
-    const high = watermarks.get(partition)
-    if (high === undefined) return []
-    if (!(high instanceof ClientError)) return openTransactionAt({ topic, partition }, end, high.offset)
-    // The reader has an end, so the partition has found a leader since.
-    const again = yield* listOffset(client, topic, partition, LATEST)
-    return openTransactionAt({ topic, partition }, yield* lastStableOffset(client, topic, partition), again)
+  return Effect.fnUntraced(function* (ends: Ends) {
+    // The reader has their ends, so these partitions have found a leader since.
+    const late = ends.flatMap(([partition]) =>
+      watermarks.get(partition) instanceof ClientError ? { topic, partition } : []
+    )
+    const highs = yield* readOffsets(client, late, { high: END })
+    const stables = yield* readOffsets(client, late, { stable: STABLE })
+    const again = new Map(
+      late.map((place, at) => [place.partition, openTransactionAt(place, stables[at]!.stable, highs[at]!.high)])
+    )
+    return ends.flatMap(([partition, end]) => {
+      const high = watermarks.get(partition)
+      if (high === undefined || high instanceof ClientError) return again.get(partition) ?? []
+      return openTransactionAt({ topic, partition }, end, high.offset)
+    })
   })
-  return (ends) => Effect.map(Effect.forEach(ends, hiddenIn), (all) => all.flat())
 })
 
 /** For a reader that does not look up its ends. */

@@ -1,10 +1,10 @@
 /** Finds the offset after a number of records. Markers, aborted records and gaps have offsets too, but do not count. */
 import * as Effect from "effect/Effect"
 import type { TopicPartition } from "../admin/GroupAdmin.ts"
-import { offsetsOf, STABLE } from "../admin/LogOffsets.ts"
+import { readOffsets, STABLE } from "../admin/LogOffsets.ts"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { readPartition } from "./Fetch.ts"
+import { readPage } from "../jobs/Pages.ts"
 
 /** Stops early at the end of the log, or at an open transaction. */
 export const skipRecords = Effect.fnUntraced(function* (
@@ -13,12 +13,13 @@ export const skipRecords = Effect.fnUntraced(function* (
   from: number,
   count: number
 ): Effect.fn.Return<{ readonly to: number; readonly skipped: number }, ClientError> {
-  const { stable } = yield* offsetsOf(client, { topic, partition }, { stable: STABLE })
+  const { end } = (yield* readOffsets(client, [{ topic, partition }], { end: STABLE }))[0]!
+  const { topicId } = yield* client.placement(topic)
   let [to, skipped] = [from, 0]
-  while (skipped < count) {
-    const records = yield* readPartition(client, topic, partition, to, stable, 1)
-    if (records.length === 0) break
-    for (const { offset } of records.slice(0, count - skipped)) [to, skipped] = [offset + 1, skipped + 1]
+  for (let next = from; skipped < count && next < end;) {
+    const page = yield* readPage(client, { topic, topicId, partition, from: next, end })
+    for (const { offset } of page.records.slice(0, count - skipped)) [to, skipped] = [offset + 1, skipped + 1]
+    next = page.end
   }
   return { to, skipped }
 })

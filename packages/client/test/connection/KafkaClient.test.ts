@@ -1,3 +1,4 @@
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
@@ -10,11 +11,11 @@ import { type Connect, connectSocket } from "@chronik-effect/platform/net/NetCli
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import { describe, expect, it } from "vitest"
+import { readPartition } from "../../../../test/support/ReadRecords.ts"
 import { listOffset } from "../../src/admin/TopicAdmin.ts"
 import { parseBootstrap } from "../../src/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "../../src/connection/KafkaClient.ts"
-import { readPartition } from "../../src/consume/Fetch.ts"
-import { TopicReader } from "../../src/consume/TopicReader.ts"
+import { TopicPages } from "../../src/consume/TopicPages.ts"
 import { makeProducer } from "../../src/produce/Produce.ts"
 import { type Asked, startFakeBroker } from "../FakeBroker.ts"
 
@@ -210,7 +211,7 @@ describe("parseBootstrap", () => {
   })
 })
 
-describe("TopicReader", () => {
+describe("TopicPages", () => {
   it("returns the records of one partition before it reports the error of another", async () => {
     const batches = [buildBatch([{ value: null }])]
     await using broker = await startFakeBroker(OFFERED, ({ apiKey, reply }) => {
@@ -221,7 +222,8 @@ describe("TopicReader", () => {
       reply({ responses: [{ partitions: [{ partitionIndex: 0, records: batches.pop() ?? null }, failed] }] })
     })
     const rounds = await run(broker.port, (client) => {
-      const round = new TopicReader(client, "t", new Map([0, 0].entries())).round([0, 1])
+      const starts = new Map([0, 0].entries())
+      const round = new TopicPages(client, client.scope, { topic: "t", topicId: ZERO_UUID, starts }).next
       return Effect.all([round, Effect.flip(round)])
     })
     expect(rounds).toMatchObject([[{ partition: 0, offset: 0 }], { code: ErrorCode.INVALID_REQUEST }])

@@ -2,30 +2,32 @@ import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi, type FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
-import { ListOffsetsApi, type ListOffsetsRequest } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { endOffset } from "@chronik-effect/core/record/RecordBatch.ts"
-import { Clock, Duration, Effect } from "effect"
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
+import { Clock, Effect } from "effect"
 import { expect, it } from "vitest"
+import { readPartition } from "../../../../test/support/ReadRecords.ts"
 import { LATEST } from "../../src/admin/TopicAdmin.ts"
 import type { ClientError } from "../../src/connection/ClientError.ts"
-import { type KafkaClient, makeKafkaClient } from "../../src/connection/KafkaClient.ts"
-import { readPartition } from "../../src/consume/Fetch.ts"
-import { startOfLast } from "../../src/consume/LastRecords.ts"
+import type { KafkaClient } from "../../src/connection/KafkaClient.ts"
+import { firstOffsets } from "../../src/consume/FirstOffsets.ts"
 import { readNext } from "../../src/consume/RangeReader.ts"
-import { TopicReader } from "../../src/consume/TopicReader.ts"
-import { startFakeBroker } from "../FakeBroker.ts"
+import { TopicPages } from "../../src/consume/TopicPages.ts"
+import { BROKERS, on, play } from "../MemoryCluster.ts"
 
 const END = 40
 const RANGE = { topic: "t", topicId: "AAAAAAAAAAAAAAAAAAAABA", partition: 0, from: 0, end: END }
 const COMPACTED = { "cleanup.policy": "compact" }
-const THROTTLE_MS = 45_000
+const TIMEOUT_MS = 10_000
+const THROTTLE_MS = 1.5 * TIMEOUT_MS
 const PASSING = ["moved", "behind", "empty", "throttled", "left out", "partial"] as const
 type Fault = (typeof PASSING)[number] | "deleted" | "truncated" | "created again" | "none"
 
-/** One partition at a broker. Its time passes only while the reader sleeps. */
+/** One partition at a broker. */
 class Model {
   batches: Array<Uint8Array> = []
   configs: Record<string, string> = {}
@@ -33,7 +35,7 @@ class Model {
   topicId = RANGE.topicId
   start = 0
   end = END + 4
-  nowMs = 0
+  clock: Clock.Clock | undefined
   mutedUntilMs = 0
   earlyFetches = 0
   nextFault: (offset: number) => Fault = () => "none"
@@ -45,9 +47,10 @@ class Model {
       responses: [{ topic, topicId, partitions: [{ lastStableOffset: this.end, ...data }] }]
     })
     const fault = this.topicId === RANGE.topicId && this.end >= END ? this.nextFault(offset) : "none"
-    if (this.nowMs < this.mutedUntilMs) this.earlyFetches++
+    const nowMs = monotonicMsOf(this.clock!)
+    if (nowMs < this.mutedUntilMs) this.earlyFetches++
     if (fault === "throttled") {
-      this.mutedUntilMs = this.nowMs + THROTTLE_MS
+      this.mutedUntilMs = nowMs + THROTTLE_MS
       return { throttleTimeMs: THROTTLE_MS }
     }
     if (fault === "left out") return {}
@@ -63,53 +66,41 @@ class Model {
   }
 
   /** Returns the result, or the error's message. */
-  async run<A>(read: (client: KafkaClient) => Effect.Effect<A, ClientError>, version = 13): Promise<A | string> {
-    const offered = [MetadataApi, ListOffsetsApi, DescribeConfigsApi, FetchApi].map((api) => ({
-      api,
-      minVersion: 0,
-      maxVersion: api === FetchApi ? version : api.maxVersion
-    }))
-    await using broker = await startFakeBroker(offered, ({ apiKey, value, socket, reply }) => {
-      if (apiKey === FetchApi.key) return reply(this.fetch(value as FetchRequest))
-      if (apiKey === ListOffsetsApi.key) {
-        const isLatest = (value as ListOffsetsRequest).topics[0]!.partitions[0]!.timestamp === LATEST
-        return reply({ topics: [{ name: "t", partitions: [{ offset: isLatest ? this.end : this.start }] }] })
-      }
-      const configs = Object.entries(this.configs).map(([name, value]) => ({ name, value }))
-      if (apiKey === DescribeConfigsApi.key) return reply({ results: [{ errorCode: this.configsError, configs }] })
-      const brokers = [{ nodeId: 1, host: "127.0.0.1", port: socket.localPort }]
-      reply({ brokers, controllerId: 1, topics: [{ name: "t", topicId: this.topicId, partitions: [{ leaderId: 1 }] }] })
-    })
-    const reading = Effect.gen({ self: this }, function* () {
-      const client = yield* makeKafkaClient({ bootstrap: `127.0.0.1:${broker.port}` })
-      // The connection's own timers keep the real clock.
-      yield* client.any
-      const clock: Clock.Clock = Object.assign(Object.create(yield* Clock.Clock), {
-        currentTimeMillis: Effect.sync(() => this.nowMs),
-        currentTimeMillisUnsafe: () => this.nowMs,
-        monotonicTimeNanosUnsafe: () => BigInt(this.nowMs * 1e6),
-        sleep: (duration: Duration.Duration) => Effect.sync(() => (this.nowMs += Duration.toMillis(duration)))
+  run<A>(read: (client: KafkaClient) => Effect.Effect<A, ClientError>, version = 13): A | string {
+    const configs = Object.entries(this.configs).map(([name, value]) => ({ name, value }))
+    const handlers = [
+      on(FetchApi, (request) => this.fetch(request), version),
+      on(ListOffsetsApi, ({ topics }) => {
+        const offset = topics[0]!.partitions[0]!.timestamp === LATEST ? this.end : this.start
+        return { topics: [{ name: "t", partitions: [{ offset }] }] }
+      }),
+      on(DescribeConfigsApi, () => ({
+        results: [{ resourceName: "t", resourceType: 2, errorCode: this.configsError, configs }]
+      })),
+      on(MetadataApi, () => ({
+        brokers: BROKERS.slice(0, 1),
+        controllerId: 1,
+        topics: [{ name: "t", topicId: this.topicId, partitions: [{ leaderId: 1 }] }]
+      }))
+    ]
+    const reading = (client: KafkaClient) =>
+      Clock.clockWith((clock) => {
+        this.clock = clock
+        return Effect.catch(read(client), ({ message }) => Effect.succeed(message))
       })
-      return yield* Effect.provideService(read(client), Clock.Clock, clock)
-    })
-    return await reading.pipe(
-      Effect.catch(({ message }) => Effect.succeed(message)),
-      Effect.scoped,
-      Effect.runPromise
-    )
+    return play<A | string>(handlers, reading, { timeoutMs: TIMEOUT_MS, delayMsOf: () => 1 }).result
   }
 }
 
 const readAll = Effect.fnUntraced(function* (client: KafkaClient) {
-  const reader = new TopicReader(client, "t", new Map([[0, 0]]), {
-    ends: new Map([[0, { offset: END, leaderEpoch: -1 }]])
-  })
+  const ends = new Map([[0, { offset: END, leaderEpoch: -1 }]])
+  const pages = new TopicPages(client, client.scope, { ...RANGE, starts: new Map([[0, 0]]), ends })
   const offsets: Array<number> = []
-  while (reader.positions.get(0)! < END) for (const { offset } of yield* reader.round([0])) offsets.push(offset)
+  while (!pages.isDone) for (const { offset } of yield* pages.next) offsets.push(offset)
   return offsets
 })
 
-it.each([4, 13])("returns every record once, or fails for a reason, with Fetch version %d", async (version) => {
+it.each([4, 13])("returns every record once, or fails for a reason, with Fetch version %d", (version) => {
   const outcomes = new Set<string>()
   for (let seed = 1; seed <= 60; seed++) {
     const [random, model] = [new Prng(seed), new Model()]
@@ -126,7 +117,7 @@ it.each([4, 13])("returns every record once, or fails for a reason, with Fetch v
     }
     const final = version >= 13 && random.chance(0.5) ? "created again" : random.pick<Fault>(["truncated", "deleted"])
     model.nextFault = () => (random.chance(0.02) ? final : random.chance(0.6) ? random.pick(PASSING) : "none")
-    const result = await model.run(readAll, version)
+    const result = model.run(readAll, version)
     const loss = model.end < END ? "was truncated" : model.start > 0 ? "were deleted" : ""
     const reason = model.topicId !== RANGE.topicId ? "UNKNOWN_TOPIC_ID" : loss
     const kept = written.filter((offset) => offset < END)
@@ -145,37 +136,35 @@ it.each<[Fault, Record<string, string>, RegExp]>([
   ["partial", COMPACTED, /no committed records at offset 0/],
   ["empty", {}, /archive may be slow/],
   ["empty", { ...COMPACTED, "remote.storage.enable": "true" }, /archive may be slow/]
-])("fails if every response is %s, with the configs %j", async (fault, configs, reason) => {
+])("fails if every response is %s, with the configs %j", (fault, configs, reason) => {
   const model = Object.assign(new Model(), {
     configs,
     batches: [buildBatch([{ value: null }])],
     nextFault: () => fault
   })
-  const message = await model.run(readAll)
+  const message = model.run(readAll)
   expect(message).toMatch(reason)
   expect(message).not.toContain("tombstone")
 })
 
-it("passes over a gap at the end of a compacted topic only on request", async () => {
+it("passes over a gap at the end of a compacted topic only on request", () => {
   const model = Object.assign(new Model(), { configs: COMPACTED })
   const read = (skipsGap: boolean) => model.run((client) => readNext(client, RANGE, { maxBytes: 1, skipsGap }))
-  expect(await read(true)).toMatchObject({ batches: [], nextOffset: END })
-  expect(await read(false)).toContain("write another record")
+  expect(read(true)).toMatchObject({ batches: [], nextOffset: END })
+  expect(read(false)).toContain("write another record")
 })
 
-it("passes over no gap if it cannot read the topic's configs", async () => {
+it("passes over no gap if it cannot read the topic's configs", () => {
   const model = Object.assign(new Model(), { configs: COMPACTED, configsError: ErrorCode.UNKNOWN_SERVER_ERROR })
-  const read = await model.run((client) => readNext(client, RANGE, { maxBytes: 1, skipsGap: true }))
+  const read = model.run((client) => readNext(client, RANGE, { maxBytes: 1, skipsGap: true }))
   expect(read).toContain("archive may be slow")
 })
 
-it("reports each throttle time, and outlasts the client's timeout", async () => {
+it("reports each throttle time, and outlasts the client's timeout", () => {
   const throttles: Array<number> = []
   const model = Object.assign(new Model(), { batches: [buildBatch([{ value: null }])] })
   model.nextFault = () => (throttles.length < 2 ? "throttled" : "none")
-  const read = await model.run((client) =>
-    readNext(client, RANGE, { maxBytes: 1, onThrottle: (ms) => throttles.push(ms) })
-  )
+  const read = model.run((client) => readNext(client, RANGE, { maxBytes: 1, onThrottle: (ms) => throttles.push(ms) }))
   expect(read).toMatchObject({ state: "advanced", nextOffset: 1 })
   expect(throttles).toEqual([THROTTLE_MS, THROTTLE_MS])
 })
@@ -186,31 +175,29 @@ const withRecordsAt = (...offsets: Array<number>) =>
     batches: offsets.map((baseOffset) => buildBatch([{ value: null }], { baseOffset }))
   })
 
-it("does not take a hidden archive for a gap", async () => {
+it("does not take a hidden archive for a gap", () => {
   const model = withRecordsAt(0, END + 3)
   model.nextFault = (offset) => (offset < END ? "empty" : "none")
-  expect(await model.run(readAll)).toContain("archive may be slow")
+  expect(model.run(readAll)).toContain("archive may be slow")
 })
 
-it.each<Fault>(["throttled", "empty"])("finds the last records although a response is %s", async (fault) => {
+it.each<Fault>(["throttled", "empty"])("finds the last records although a response is %s", (fault) => {
   const [model, faults] = [withRecordsAt(3, 20, END + 3), [fault]]
   model.nextFault = () => faults.pop() ?? "none"
-  expect(await model.run((client) => startOfLast(client, "t", 0, 2))).toBe(20)
+  const last = { _tag: "Last", count: 2 } as const
+  expect(model.run((client) => firstOffsets(client, { ...RANGE, partitions: [0] }, last))).toEqual([20])
 })
 
-it("follows a truncated partition from its start", async () => {
-  const found = await withRecordsAt(0).run((client) => {
-    const round = new TopicReader(client, "t", new Map([[0, 2 * END]])).round([0])
+it("follows a truncated partition from its start", () => {
+  const found = withRecordsAt(0).run((client) => {
+    const round = new TopicPages(client, client.scope, { ...RANGE, starts: new Map([[0, 2 * END]]) }).next
     return Effect.andThen(round, round)
   })
   expect(found).toMatchObject([{ offset: 0 }])
 })
 
-it("fails to read a whole partition whose records never come", async () => {
+it("fails to read a whole partition whose records never come", () => {
   const model = new Model()
-  model.nextFault = () => {
-    model.nowMs += 5_000
-    return "empty"
-  }
-  expect(await model.run((client) => readPartition(client, "t", 0, 0, END))).toContain("no committed records")
+  model.nextFault = () => "empty"
+  expect(model.run((client) => readPartition(client, "t", 0, 0, END))).toContain("no committed records")
 })

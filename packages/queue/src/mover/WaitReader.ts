@@ -1,8 +1,8 @@
 /** The requests with which a mover reads a wait topic and deletes its moved jobs. */
 
 import { groupOffsetsAt, PENDING_OFFSET } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
-import { EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, ClientError, clientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { recordsIn } from "@chronik-effect/client/consume/Fetch.ts"
@@ -59,6 +59,7 @@ export const fetchPages = Effect.fnUntraced(function* (
   const ranges = rangesFrom(topic, from)
   ranges.push(...ranges.splice(0, turn % ranges.length))
   const pages: Array<WaitPage> = []
+  const truncated: Array<Range> = []
   for (const [at, read] of (yield* readRound(client, ranges, { maxBytes: PARTITION_BYTES_MAX })).entries()) {
     const { partition } = ranges[at]!
     if (!(read instanceof ClientError)) {
@@ -67,10 +68,12 @@ export const fetchPages = Effect.fnUntraced(function* (
       if (records instanceof ClientError) return yield* records
       const isLast = highWatermark >= 0 && nextOffset >= highWatermark
       pages.push({ partition, records, nextOffset, logStartOffset, isLast })
-    } else if (read.code === ErrorCode.OFFSET_OUT_OF_RANGE) {
-      const start = yield* listOffset(client, topic.name, partition, EARLIEST)
-      pages.push({ partition, records: [], nextOffset: start, logStartOffset: start, isLast: false })
-    } else if (!read.retriable) return yield* read
+    } else if (read.code === ErrorCode.OFFSET_OUT_OF_RANGE) truncated.push(ranges[at]!)
+    else if (!read.retriable) return yield* read
+  }
+  for (const [at, { start }] of (yield* readOffsets(client, truncated, { start: START })).entries()) {
+    const { partition } = truncated[at]!
+    pages.push({ partition, records: [], nextOffset: start, logStartOffset: start, isLast: false })
   }
   return pages
 })
@@ -84,10 +87,10 @@ export const searchSince = Effect.fnUntraced(
     visit: (record: ReadRecord, partition: number) => void
   ): Effect.fn.Return<boolean, ClientError> {
     if (!(yield* topicExists(client, topic))) return true
-    const ranges = yield* Effect.forEach(yield* rangesOf(client, topic), (range) =>
-      Effect.map(listOffset(client, topic, range.partition, sinceMs), (from) => (from < 0 ? [] : [{ ...range, from }]))
-    )
-    return yield* scan(client, ranges.flat(), (record, { partition }) => visit(record, partition), SEARCH_BYTES_MAX)
+    const logs = yield* rangesOf(client, topic)
+    const found = yield* readOffsets(client, logs, { from: { timestamp: sinceMs } })
+    const ranges = found.flatMap(({ from }, at) => (from < 0 ? [] : { ...logs[at]!, from }))
+    return yield* scan(client, ranges, (record, { partition }) => visit(record, partition), SEARCH_BYTES_MAX)
   },
   (search) => ifAllowed(search, false)
 )

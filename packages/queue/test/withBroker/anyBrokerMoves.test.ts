@@ -2,13 +2,13 @@
 
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { describeTransaction } from "@chronik-effect/client/admin/TransactionAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { ensureWaitTopic } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
+import { readPartition } from "../../../../test/support/ReadRecords.ts"
 import { dueContentOf } from "../../src/mover/Copies.ts"
 import { anyBroker, setUp } from "./Fixture.ts"
 

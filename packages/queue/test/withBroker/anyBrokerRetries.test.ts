@@ -2,10 +2,10 @@
 import { randomBytes } from "node:crypto"
 import { deleteGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { configsOf, topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { describe, expect, it, onTestFinished } from "vitest"
+import { readPartition } from "../../../../test/support/ReadRecords.ts"
 import { connectQueue, RejectJob } from "../../src/index.ts"
 import { anyBroker, forever, range, setUp } from "./Fixture.ts"
 

@@ -7,7 +7,7 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { redriveLogOf, retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { openTransactions } from "@chronik-effect/client/produce/Transactions.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
-import { copyTopics } from "@chronik-effect/transfer/backup/Backup.ts"
+import { copyTopics } from "@chronik-effect/transfer/backup/BackupCopy.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
 import type { Manifest } from "@chronik-effect/transfer/backup/Manifest.ts"
 import { checkBackupRestore } from "@chronik-effect/transfer/backup/Restore.ts"

@@ -7,7 +7,7 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { CLOCK_PARTITION, retryTopicOf, STAY_MS, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
-import { copyTopics } from "@chronik-effect/transfer/backup/Backup.ts"
+import { copyTopics } from "@chronik-effect/transfer/backup/BackupCopy.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
 import { Data, Effect } from "effect"
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"

@@ -74,7 +74,7 @@ export const lagAt = Effect.fnUntraced(function* (
 ) {
   const latest = yield* listOffset(client, topic, partition, LATEST)
   if (offset >= latest) return { end: latest, lag: 0 }
-  const { start, stable, end } = yield* boundsOf(client, topic, partition)
+  const { start, stable, end } = (yield* boundsOf(client, [{ topic, partition }]))[0]!
   const from = Math.max(start, offset)
   const decided = yield* countRecords(client, { topic, partition, from, end: stable, committedOnly: true })
   const open = yield* countRecords(client, {
@@ -104,7 +104,7 @@ const shareLag = Effect.fnUntraced(function* (
   { startOffset, endOffset: end, lag }: Record<"startOffset" | "endOffset" | "lag", number>
 ) {
   if (lag === 0) return { end, lag }
-  const from = Math.max(startOffset, (yield* boundsOf(client, place.topic, place.partition)).start)
+  const from = Math.max(startOffset, (yield* boundsOf(client, [place]))[0]!.start)
   return { end, lag: Math.min(lag, yield* countRecords(client, { ...place, from, end, committedOnly: false })) }
 })
 

@@ -1,11 +1,12 @@
 /** Reads a partition's offsets and ranges of its records through the kit's own client. */
 
-import { END, offsetsOf, STABLE, START } from "@chronik-effect/client/admin/LogOffsets.ts"
-import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { END, readOffsets, STABLE, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { drain } from "@chronik-effect/client/consume/Drain.ts"
 import { collectRecords } from "@chronik-effect/client/consume/Fetch.ts"
 import { readNext } from "@chronik-effect/client/consume/RangeReader.ts"
+import { Reader } from "@chronik-effect/client/consume/Reader.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
 
@@ -29,7 +30,8 @@ export const visitRange = Effect.fnUntraced(function* (
   if (from >= end) return
   const options = { maxBytes: FETCH_BYTES_MAX, isolationLevel: Number(committedOnly), skipsGap: true }
   // A range may come from a consumer's position, which can be beyond an open transaction.
-  const readable = Math.min(end, yield* listOffset(client, topic, partition, LATEST, options.isolationLevel))
+  const [log] = yield* readOffsets(client, [{ topic, partition }], { end: committedOnly ? STABLE : END })
+  const readable = Math.min(end, log!.end)
   const { topicId } = yield* client.atAny(() => client.placement(topic, true))
   for (const rest = { topic, topicId, partition, from, end: readable }; rest.from < rest.end;) {
     const { batches, nextOffset } = yield* readNext(client, rest, options)
@@ -38,12 +40,24 @@ export const visitRange = Effect.fnUntraced(function* (
   }
 })
 
-export const readRange = (client: KafkaClient, range: Range): Effect.Effect<Array<ReadRecord>, ClientError> =>
-  Effect.suspend(() => {
+/** Returns the records of each range, with shared requests. The ranges must be readable. */
+export const readRanges = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { name, topicId }: TopicMetadata,
+  ranges: ReadonlyArray<Pick<Range, "partition" | "from" | "end">>,
+  committedOnly: boolean
+) {
+  const reader = new Reader(client, yield* Effect.scope, { isolationLevel: Number(committedOnly) })
+  const read = (range: (typeof ranges)[number]) => {
     const records: Array<ReadRecord> = []
     const collect = collectRecords(records, (offset) => offset >= range.from && offset < range.end)
-    return Effect.as(visitRange(client, range, collect), records)
-  })
+    return Effect.as(
+      drain(reader, { ...range, topic: name!, topicId }, (batch) => collect(batch, 0)),
+      records
+    )
+  }
+  return yield* Effect.forEach(ranges, read, { concurrency: "unbounded" })
+}, Effect.scoped)
 
 export interface Bounds {
   readonly start: number
@@ -52,11 +66,11 @@ export interface Bounds {
   readonly end: number
 }
 
-export const boundsOf = (client: KafkaClient, topic: string, partition: number): Effect.Effect<Bounds, ClientError> =>
-  Effect.map(
-    offsetsOf(client, { topic, partition }, { start: START, stable: STABLE, end: END }),
-    ({ start, stable, end }) => ({ start, stable, end })
-  )
+export const boundsOf = (
+  client: KafkaClient,
+  places: ReadonlyArray<Pick<Range, "topic" | "partition">>
+): Effect.Effect<ReadonlyArray<Bounds>, ClientError> =>
+  readOffsets(client, places, { start: START, stable: STABLE, end: END })
 
 export const partitionsOf = ({ partitions }: TopicMetadata): ReadonlyArray<number> =>
   partitions.map((_, index) => index)

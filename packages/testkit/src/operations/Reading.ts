@@ -9,7 +9,7 @@ import { Effect } from "effect"
 import { inCall } from "../harness/CallerSignal.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { callClient, withClient } from "../harness/KitClient.ts"
-import { boundsOf, partitionsOf, readRange } from "./Ranges.ts"
+import { boundsOf, partitionsOf, readRanges } from "./Ranges.ts"
 import type { DecodedViews } from "./RecordTypes.ts"
 import { deadLetterSources, skipBackoff } from "./Retries.ts"
 import type { Decode } from "./Schemas.ts"
@@ -19,7 +19,10 @@ import { type Outcome, waitFor } from "./Wait.ts"
 
 const topicBounds = (client: KafkaClient, name: string) =>
   Effect.flatMap(requireTopic(client, name), (topic) =>
-    Effect.forEach(partitionsOf(topic), (partition) => boundsOf(client, name, partition))
+    boundsOf(
+      client,
+      partitionsOf(topic).map((partition) => ({ topic: name, partition }))
+    )
   )
 
 /** Returns a sentence about a transaction whose markers are still being written, if there is one. */
@@ -91,15 +94,21 @@ class Progress<A> {
       this.#decode = undefined
       this.leftOut = 0
     }
-    this.hasOpenTransaction = false
-    for (const partition of only === undefined ? partitionsOf(metadata) : [only]) {
+    const places = (only === undefined ? partitionsOf(metadata) : [only]).map((partition) => ({ topic, partition }))
+    const logs = yield* boundsOf(client, places)
+    this.hasOpenTransaction = committedOnly && logs.some(({ stable, end }) => stable < end)
+    const ranges = logs.map(({ start, stable, end }, at) => {
+      const { partition } = places[at]!
+      return {
+        partition,
+        from: Math.max(this.#partitions[partition]?.next ?? 0, start),
+        end: committedOnly ? stable : end
+      }
+    })
+    for (const [index, stored] of (yield* readRanges(client, metadata, ranges, committedOnly)).entries()) {
+      const { partition, from, end } = ranges[index]!
       this.#partitions[partition] ??= { next: 0, selected: [] }
       const read = this.#partitions[partition]
-      const bounds = yield* boundsOf(client, topic, partition)
-      const end = committedOnly ? bounds.stable : bounds.end
-      this.hasOpenTransaction ||= end < bounds.end
-      const from = Math.max(read.next, bounds.start)
-      const stored = yield* readRange(client, { topic, partition, from, end, committedOnly })
       const decoded = yield* this.#decodeAll(stored)
       for (const [at, record] of stored.entries()) {
         const selected = select(partition, record, decoded[at] ?? {})

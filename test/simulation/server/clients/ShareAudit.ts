@@ -2,10 +2,10 @@
 
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
 import { Effect } from "effect"
+import { readPartition } from "../../../support/ReadRecords.ts"
 import { Violation } from "../../check/Checker.ts"
 import { idOf, nameOf, type Place } from "./ClientWorld.ts"
 import { openSession, sharePlaces } from "./ShareWorkers.ts"

@@ -9,10 +9,10 @@ import {
   lastStableOffset,
   listOffset
 } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { choosePoint } from "@chronik-effect/transfer/archive/Points.ts"
 import { committedBatches } from "@chronik-effect/transfer/import/ArchivedBatches.ts"
 import { Effect, Stream } from "effect"
+import { readPartition } from "../../../support/ReadRecords.ts"
 import { Violation } from "../../check/Checker.ts"
 import type { Kernel } from "../../kernel/Kernel.ts"
 import { put, recordOf } from "../archive/ArchiveClients.ts"

@@ -1,7 +1,6 @@
 /** Sends delayed jobs while their movers fail, and checks that no job is lost, early, repeated or left behind. */
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { createTopic, lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { splitRepeats, withHistory, withWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { identified } from "@chronik-effect/client/jobs/JobId.ts"
 import {
@@ -17,6 +16,7 @@ import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
+import { readPartition } from "../../../support/ReadRecords.ts"
 import type { Play, Scene } from "../scenes/Scene.ts"
 import { type Fault, type Kind, MoverFleet } from "./MoverFleet.ts"
 

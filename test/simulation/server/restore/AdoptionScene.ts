@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util"
 import { EARLIEST, lastStableOffset, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { fetchOnce, readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { fetchOnce } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
@@ -12,6 +12,7 @@ import { type ChosenPoint, choosePoint } from "@chronik-effect/transfer/archive/
 import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
 import { Context, Effect } from "effect"
 import { MemoryStore, storeFailure } from "../../../../packages/transfer/test/objects/MemoryStore.ts"
+import { readPartition } from "../../../support/ReadRecords.ts"
 import { brokerOf } from "../ServerCluster.ts"
 import { EPOCH_MS } from "../SimProcess.ts"
 import type { Play, Scene } from "../scenes/Scene.ts"

@@ -1,8 +1,8 @@
 /** The order in which edits and batches reach the write-ahead log. */
 
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { readPartition } from "../../../support/ReadRecords.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const TOPIC = "t"

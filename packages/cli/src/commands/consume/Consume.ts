@@ -7,80 +7,36 @@ import { randomUUID } from "node:crypto"
 import { fstatSync } from "node:fs"
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { unfinishedRestore } from "@chronik-effect/client/admin/LogBounds.ts"
+import { END, readOffsets } from "@chronik-effect/client/admin/LogOffsets.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { brokerError, ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { noRecordsError, recordsIn } from "@chronik-effect/client/consume/Fetch.ts"
+import type { StartAt } from "@chronik-effect/client/consume/FirstOffsets.ts"
 import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
-import { openTransactionAt, watchOpenTransactions } from "@chronik-effect/client/consume/OpenTransactions.ts"
-import { type Range, type Read, readAt, readNext } from "@chronik-effect/client/consume/RangeReader.ts"
-import { firstOffset, type StartAt } from "@chronik-effect/client/consume/TopicReader.ts"
+import { watchOpenTransactions } from "@chronik-effect/client/consume/OpenTransactions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { command, nameOr } from "@chronik-effect/core/text/Command.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, EXIT_LOSSES, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import * as Effect from "effect/Effect"
-import * as Fiber from "effect/Fiber"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet, warnIfOverridden } from "../../args/Flags.ts"
 import type { RegistrySettings } from "../../connect/RegistrySettings.ts"
 import { timeoutOf, withClient } from "../../connect/WithClient.ts"
 import { templateOf } from "../../records/RecordFormat.ts"
-import { type OutputFormat, writeRecords } from "../../records/RecordOutput.ts"
+import type { OutputFormat } from "../../records/RecordOutput.ts"
 import { dryRunEnding } from "../../render/dryRun.ts"
-import type { DecodeSome } from "./ConsumeDecoding.ts"
-import { HiddenRecords, warnOfHidden } from "./ConsumeHidden.ts"
-import { resolveEpochMs, type Start, startOf, startWarnings } from "./ConsumeStart.ts"
+import { HiddenRecords, READ_UNCOMMITTED_ADVICE, warnOfHidden } from "./ConsumeHidden.ts"
+import { ConsumeOutput } from "./ConsumeOutput.ts"
+import { type Committed, ConsumeRun } from "./ConsumeRun.ts"
+import { resolveEpochMs, startOf } from "./ConsumeStart.ts"
 
-/** The maximum long-poll time of a fetch. It is short, because partitions are fetched one after another. */
-const WAIT_MS = 100
-const STALL_WARNING_MS = 10_000
-const FETCH_BYTES = 4 * 1024 * 1024
 /** The index of each name is its value in Kafka's protocol. */
 const ISOLATION_LEVELS = ["read_uncommitted", "read_committed"] as const
-const READ_UNCOMMITTED_ADVICE = "use --isolation-level read_uncommitted"
 
 const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
-
-/** The state of a `consume` run. */
-interface ConsumeState {
-  readonly client: KafkaClient
-  readonly topic: string
-  /** The id of the topic that `ends` belong to. Undefined with `--follow`. */
-  readonly topicId: string | undefined
-  readonly isolationLevel: number
-  readonly form: OutputFormat
-  /** Looks for the schema registry on first use. It returns undefined if records are not decoded. */
-  readonly decoding: Effect.Effect<DecodeSome | undefined>
-  /** The next offset of each partition that is being read. */
-  readonly positions: Map<number, number>
-  /** The end offset of each partition. Undefined with `--follow`. */
-  readonly ends: ReadonlyMap<number, number> | undefined
-  readonly hidden: HiddenRecords
-  /** When to warn about each partition that returns none of its records. Infinity after the warning. */
-  readonly stalls: Map<number, number>
-  /** With `--follow`: the reads that continue while the other partitions take their turns. */
-  readonly reads: Map<number, { readonly from: number; readonly fiber: Fiber.Fiber<Read, ClientError> }>
-  remaining: number
-}
-
-const printRecords = Effect.fnUntraced(function* (
-  { topic, form, decoding }: Pick<ConsumeState, "topic" | "form" | "decoding">,
-  partition: number,
-  records: ReadonlyArray<ReadRecord>
-) {
-  const decodeSome = records.some(hasFramedPart) ? yield* decoding : undefined
-  for (let from = 0; from < records.length;) {
-    const decoded = decodeSome === undefined ? undefined : yield* decodeSome(records, from, partition)
-    const slice = decoded === undefined ? records : records.slice(from, from + decoded.length)
-    yield* Effect.tryPromise({ try: () => writeRecords(topic, partition, slice, form, decoded), catch: outputClosed })
-    from += slice.length
-  }
-})
 
 const decodingOf = (parsed: Parsed, client: KafkaClient, settings: RegistrySettings | undefined) =>
   isSet(parsed, "no-decode") || isSet(parsed, "raw")
@@ -96,154 +52,27 @@ const registryFlagsOf = async (parsed: Parsed): Promise<RegistrySettings | undef
     ? (await import("../../connect/RegistrySettings.ts")).registrySettingsOf(parsed)
     : undefined
 
-/** A partition that returns none of its records gets a warning. Unless it is followed, it must then advance or fail. */
-const readSome = Effect.fnUntraced(function* (
-  { client, topicId, isolationLevel, stalls, ends, form }: ConsumeState,
-  range: Omit<Range, "topicId">,
-  maxWaitMs: number
-): Effect.fn.Return<Read, ClientError> {
-  const { topic, partition, from } = range
-  const options = { maxBytes: FETCH_BYTES, maxWaitMs, isolationLevel, skipsGap: true }
-  const read = yield* client.atLeader(topic, partition, (connection) =>
-    client.placement(topic).pipe(
-      Effect.flatMap((found) => readAt(connection, [{ ...range, topicId: topicId ?? found.topicId }], options)),
-      Effect.flatMap(([one]) => (one instanceof ClientError ? one : Effect.succeed(one!)))
-    )
-  )
-  const dueMs = stalls.get(partition) ?? performance.now() + Math.min(STALL_WARNING_MS, client.timeoutMs)
-  stalls.delete(partition)
-  const hidden = read.state === "current" ? openTransactionAt(range, read.stableOffset, read.highWatermark) : []
-  if (read.nextOffset > from || (ends === undefined && read.state !== "empty" && hidden.length === 0)) return read
-  const isDue = performance.now() >= dueMs
-  if (isDue && hidden.length > 0) warnOfHidden(hidden, form.json, READ_UNCOMMITTED_ADVICE)
-  else if (isDue && read.state !== "throttled") warn(`Still waiting: ${noRecordsError(topic, partition, from).message}`)
-  if (isDue && topicId !== undefined) return yield* readNext(client, { ...range, topicId }, options)
-  stalls.set(partition, isDue ? Number.POSITIVE_INFINITY : dueMs)
-  return read
-})
-
-/** Like `readSome`, but returns undefined while the partition has a silent leader or none. A later call gets the result. */
-const readUnlessStuck = Effect.fnUntraced(function* (
-  state: ConsumeState,
-  range: Omit<Range, "topicId">,
-  maxWaitMs: number
-): Effect.fn.Return<Read | undefined, ClientError> {
-  const { client, reads } = state
-  const { topic, partition, from } = range
-  const known = reads.get(partition)
-  const fiber =
-    known?.from === from ? known.fiber : yield* Effect.forkIn(readSome(state, range, maxWaitMs), client.scope)
-  reads.set(partition, { from, fiber })
-  const stuck = client.leaderAddress(topic, partition).pipe(
-    // The read reports a lasting error.
-    Effect.matchEffect({ onSuccess: (leader) => client.untilSilent(leader), onFailure: () => Effect.void }),
-    Effect.andThen(Effect.sleep(maxWaitMs))
-  )
-  const read = yield* Effect.raceFirst(Fiber.join(fiber), Effect.as(stuck, undefined))
-  if (read !== undefined) reads.delete(partition)
-  return read
-})
-
-/** Fetches from one partition and prints the records. Returns whether there were any. */
-const fetchPartition = (
-  state: ConsumeState,
-  partition: number,
-  maxWaitMs: number
-): Effect.Effect<boolean, ClientError | CliFailure> =>
-  Effect.gen(function* () {
-    const { topic, positions, ends } = state
-    const from = positions.get(partition)!
-    const range = { topic, partition, from, end: ends?.get(partition) ?? Number.POSITIVE_INFINITY }
-    const read = yield* (ends === undefined ? readUnlessStuck : readSome)(state, range, maxWaitMs)
-    if (read === undefined) return false
-    if (read.state === "deleted") {
-      const detail = `Offsets ${from} to ${read.nextOffset - 1} were deleted before they were read, by retention or on request`
-      return yield* brokerError(ErrorCode.OFFSET_OUT_OF_RANGE, `Fetching ${topic}-${partition} at ${from}`, detail)
-    }
-    const records = recordsIn(read.batches, range)
-    if (records instanceof ClientError) return yield* records
-    const wanted = records.slice(0, state.remaining)
-    yield* printRecords(state, partition, wanted)
-    state.remaining -= wanted.length
-    // Advance past the printed records, not the fetched ones: a group resumes from this position.
-    positions.set(partition, wanted.length < records.length ? wanted.at(-1)!.offset + 1 : read.nextOffset)
-    return wanted.length > 0
-  })
-
-/** Lets `consume orders | head` exit cleanly. */
-const outputClosed = (error: unknown): CliFailure =>
-  error instanceof Error && "code" in error && error.code === "EPIPE"
-    ? new CliFailure("", 0)
-    : new CliFailure(`Cannot write the records to stdout: ${error instanceof Error ? error.message : error}`)
-
-const isAtEnd = ({ positions, ends }: ConsumeState, partition: number): boolean =>
-  ends !== undefined && positions.get(partition)! >= ends.get(partition)!
-
-const isFinished = (state: ConsumeState): Effect.Effect<boolean, ClientError> =>
-  [...state.positions.keys()].every((partition) => isAtEnd(state, partition))
-    ? Effect.map(state.hidden.poll(state.positions), (isWaiting) => !isWaiting)
-    : Effect.succeed(false)
-
-/** Fetches from each partition once. Long-polls only if no records arrived. */
-const fetchAll = (state: ConsumeState): Effect.Effect<boolean, ClientError | CliFailure> =>
-  Effect.gen(function* () {
-    let gotRecords = false
-    const open = [...state.positions.keys()].filter((partition) => !isAtEnd(state, partition))
-    for (const partition of open) {
-      if (state.remaining === 0) return true
-      gotRecords = (yield* fetchPartition(state, partition, gotRecords || open.length > 1 ? 0 : WAIT_MS)) || gotRecords
-    }
-    if (!gotRecords && open.length > 1 && state.remaining > 0)
-      gotRecords = yield* fetchPartition(state, open[0]!, WAIT_MS)
-    return gotRecords
-  })
-
-type Committed = ReadonlyArray<{ readonly topic: string; readonly partition: number; readonly offset: number }>
-
-/** Starts to read the partitions, at their committed offsets or else at `from`. */
-const seek = Effect.fnUntraced(function* (
-  { client, topic, isolationLevel, positions }: ConsumeState,
-  partitions: ReadonlyArray<number>,
-  from: StartAt,
-  committed: Committed
-): Effect.fn.Return<void, ClientError> {
-  const starts: Array<Start> = []
-  for (const partition of partitions) {
-    const known = committed.find((one) => one.topic === topic && one.partition === partition)
-    const offset = known?.offset ?? (yield* firstOffset(client, topic, partition, from, isolationLevel))
-    positions.set(partition, offset)
-    const mayFollowGap = known === undefined && from._tag === "Time" && from.timestampMs >= 0 && offset > 0
-    const followsDeleted =
-      mayFollowGap && offset === (yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST))
-    starts.push({ partition, offset, isCommitted: known !== undefined, followsDeleted })
-  }
-  for (const warning of startWarnings(topic, from, starts)) warn(warning)
-})
-
-const consumeAlone = (
-  state: ConsumeState,
+const consumeAlone = Effect.fnUntraced(function* (
+  run: ConsumeRun,
   partitions: ReadonlyArray<number>,
   start: StartAt,
   committed: Committed = []
-) =>
-  Effect.gen(function* () {
-    yield* seek(state, partitions, start, committed)
-    while (state.remaining > 0) {
-      if (yield* isFinished(state)) return
-      yield* fetchAll(state)
-    }
-  })
+) {
+  yield* run.seek(partitions, start, committed)
+  while (run.options.output.remaining > 0 && !(yield* run.isFinished))
+    if (!run.isIdle) yield* Effect.andThen(run.ready, run.printSome)
+})
 
 /** Prints the records that the group would get, without joining it. */
 const previewGroup = Effect.fnUntraced(function* (
-  state: ConsumeState,
+  run: ConsumeRun,
   partitions: ReadonlyArray<number>,
   groupId: string,
   start: StartAt
 ) {
-  const { client, topic } = state
+  const { client, topic } = run.options
   const committed = yield* groupOffsets(client, groupId)
-  yield* Effect.catchIf(consumeAlone(state, partitions, start, committed), isOutOfRange, (error) =>
+  yield* Effect.catchIf(consumeAlone(run, partitions, start, committed), isOutOfRange, (error) =>
     outOfRangeFailure(error, groupId, topic)
   )
   stderr.print([`Group ${groupId} will commit the offsets after the printed records.`, dryRunEnding(1)])
@@ -263,9 +92,10 @@ function outOfRangeFailure(cause: Error, groupId: string, topic: string): Effect
   return Effect.fail(new CliFailure([cause.message, advice], EXIT_FAILED, { cause }))
 }
 
-const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, follow: boolean) =>
+const consumeInGroup = (run: ConsumeRun, groupId: string, start: StartAt, follow: boolean) =>
   Effect.gen(function* () {
-    const { client, topic, positions } = state
+    const { positions } = run
+    const { client, topic, output } = run.options
     const member = new GroupMember(client, groupId, randomUUID(), topic)
     const commit = (partitions: Iterable<number>) =>
       member.commit(
@@ -277,28 +107,29 @@ const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, fo
     const body = Effect.gen(function* () {
       let nextHeartbeatMs = 0
       let joined = false
-      while (state.remaining > 0) {
+      while (output.remaining > 0) {
         if (performance.now() >= nextHeartbeatMs) {
           yield* commit(positions.keys())
           const { assigned, nextMs } = yield* member.heartbeat((lost) =>
             Effect.andThen(
               commit(lost),
               Effect.sync(() => {
-                for (const partition of lost) positions.delete(partition)
+                for (const partition of lost) run.drop(partition)
               })
             )
           )
           // A member that was removed from the group no longer owns its partitions.
-          for (const partition of positions.keys()) if (!assigned.has(partition)) positions.delete(partition)
+          for (const partition of positions.keys()) if (!assigned.has(partition)) run.drop(partition)
           nextHeartbeatMs = performance.now() + nextMs
           const fresh = [...assigned].filter((partition) => !positions.has(partition))
-          if (fresh.length > 0) yield* seek(state, fresh, start, yield* groupOffsets(client, groupId))
+          if (fresh.length > 0) yield* run.seek(fresh, start, yield* groupOffsets(client, groupId))
           joined ||= assigned.size > 0
         }
-        const gotRecords = positions.size > 0 && (yield* fetchAll(state))
-        if (positions.size === 0)
-          yield* Effect.sleep(Math.min(WAIT_MS, Math.max(1, nextHeartbeatMs - performance.now())))
-        if (!follow && joined && !gotRecords && (yield* isFinished(state))) break
+        if (!follow && joined && (yield* run.isFinished)) break
+        // While it awaits a transaction, `isFinished` has paused already.
+        if (run.isIdle && !follow && joined) continue
+        yield* Effect.timeoutOption(run.ready, Math.max(1, nextHeartbeatMs - performance.now()))
+        yield* run.printSome
       }
     })
     const finish = Effect.andThen(
@@ -368,12 +199,12 @@ async function consumeInShareGroup(parsed: Parsed, topic: string, form: OutputFo
   const run = { group, topic, count, follow: isSet(parsed, "follow"), timeoutMs: timeoutOf(parsed) }
   const program = Effect.fnUntraced(function* (client: KafkaClient) {
     yield* Admin.findTopic(client, topic)
-    const output = { topic, form, decoding: yield* Effect.cached(decodingOf(parsed, client, registry)) }
+    const output = new ConsumeOutput(topic, form, yield* Effect.cached(decodingOf(parsed, client, registry)), count)
     yield* consumeShared(client, {
       ...run,
       isJson: form.json,
       isDryRun: isSet(parsed, "dry-run"),
-      print: (partition, records) => printRecords(output, partition, records)
+      print: (partition, records) => output.print(partition, records)
     })
   })
   await withClient(parsed, program, [topic]).catch(rethrowWithAdvice)
@@ -433,36 +264,21 @@ export async function consume(parsed: Parsed): Promise<number> {
         const needsEnds = !follow || from._tag === "Offset"
         const mayHide = !follow && level === "read_committed"
         const hiddenBeyond = yield* watchOpenTransactions(client, topic, mayHide ? read : [])
-        const ends = new Map(
-          yield* Effect.forEach(needsEnds ? read : [], (partition) =>
-            Effect.map(
-              Admin.listOffset(client, topic, partition, Admin.LATEST, isolationLevel),
-              (end) => [partition, end] as const
-            )
-          )
-        )
+        const places = needsEnds ? read.map((partition) => ({ topic, partition })) : []
+        const logs = yield* readOffsets(client, places, { end: { ...END, isolationLevel } })
+        const ends = new Map(logs.map(({ end }, at) => [read[at]!, end]))
         const hidden = new HiddenRecords(client, ends, yield* hiddenBeyond([...ends]))
         if (!follow && [...ends.values()].every((end) => end === 0)) yield* warnOfRestore(client, topic, read)
         const start = resolveEpochMs(from, ends.values())
-        const state: ConsumeState = {
-          client,
-          topic,
-          topicId: follow ? undefined : topicId,
-          isolationLevel,
-          form,
-          decoding: yield* Effect.cached(decodingOf(parsed, client, registry)),
-          positions: new Map(),
-          stalls: new Map(),
-          reads: new Map(),
-          ends: follow ? undefined : ends,
-          hidden,
-          remaining
-        }
-        if (groupId === undefined) yield* consumeAlone(state, read, start)
-        else if (isSet(parsed, "dry-run")) yield* previewGroup(state, read, groupId, start)
-        else yield* consumeInGroup(state, groupId, start, follow)
-        const missed = state.remaining > 0 ? hidden.ahead(state.positions) : []
-        warnOfHidden(missed, state.form.json, READ_UNCOMMITTED_ADVICE)
+        const decoding = yield* Effect.cached(decodingOf(parsed, client, registry))
+        const output = new ConsumeOutput(topic, form, decoding, remaining)
+        const options = { client, topic, topicId, isolationLevel, isJson: form.json, output, hidden }
+        const run = new ConsumeRun({ ...options, ends: follow ? undefined : ends })
+        if (groupId === undefined) yield* consumeAlone(run, read, start)
+        else if (isSet(parsed, "dry-run")) yield* previewGroup(run, read, groupId, start)
+        else yield* consumeInGroup(run, groupId, start, follow)
+        const missed = output.remaining > 0 ? hidden.ahead(run.positions) : []
+        warnOfHidden(missed, form.json, READ_UNCOMMITTED_ADVICE)
         return missed.length > 0 ? EXIT_LOSSES : 0
       }),
     [topic]

@@ -10,6 +10,8 @@ import { warnBesideResult } from "../../render/findings.ts"
 const POLL_MS = 100
 const WAIT_MS_MAX = 5_000
 
+export const READ_UNCOMMITTED_ADVICE = "use --isolation-level read_uncommitted"
+
 type Findings = ReadonlyArray<Finding<OpenTransactionReason>>
 type Positions = ReadonlyMap<number, number>
 

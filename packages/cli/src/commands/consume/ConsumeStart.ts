@@ -1,7 +1,7 @@
 /** `consume --from`: where reading starts in each partition. */
 
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
-import type { StartAt } from "@chronik-effect/client/consume/TopicReader.ts"
+import type { StartAt } from "@chronik-effect/client/consume/FirstOffsets.ts"
 import { listed } from "@chronik-effect/plans/engine/Wording.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { readTime, readTimeAgo } from "../../args/Time.ts"

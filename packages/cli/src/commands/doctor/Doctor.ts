@@ -11,10 +11,10 @@ import { ClientError, lacksOf } from "@chronik-effect/client/connection/ClientEr
 import { parseBootstrap } from "@chronik-effect/client/connection/ClientOptions.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { wasDropped } from "@chronik-effect/client/connection/PortMismatch.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { groupHealth } from "@chronik-effect/client/health/GroupHealth.ts"
 import { checkExposure } from "@chronik-effect/client/jobs/ExposureCheck.ts"
+import { readPage } from "@chronik-effect/client/jobs/Pages.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { withCauses } from "@chronik-effect/core/conditions/Causes.ts"
 import { importReasons } from "@chronik-effect/core/conditions/ClusterConditions.ts"
@@ -169,8 +169,8 @@ const roundTrip = (client: KafkaClient, isDryRun: boolean): Effect.Effect<Readon
       const before = Date.now()
       const { baseOffset, logAppendTimeMs } = yield* producer.send(name, 0, [{ value: new Uint8Array([1]) }])
       const took = Date.now() - before
-      const read = yield* readPartition(client, name, 0, baseOffset, baseOffset + 1)
-      if (read.length !== 1) return [checked("problem", { _tag: "record-unreadable" })]
+      const read = yield* readPage(client, { topic: name, partition: 0, from: baseOffset, end: baseOffset + 1 })
+      if (read.records.length !== 1) return [checked("problem", { _tag: "record-unreadable" })]
       const brokerAheadMs = Math.round(logAppendTimeMs - before - took / 2)
       const written = checked("ok", { _tag: "record-read-back", writeMs: took })
       return Math.abs(brokerAheadMs) < CLOCK_MS_MAX

@@ -29,6 +29,6 @@ it.each([
   })
   expect(await commandLine("consume", "t", "-b", `127.0.0.1:${broker.port}`, "--timeout", "2s")).toMatchObject({
     code,
-    stderr: expect.stringContaining("t-0 returns no committed records at offset 0")
+    stderr: code === 0 ? "" : expect.stringContaining("t-0 returns no committed records at offset 0")
   })
 })

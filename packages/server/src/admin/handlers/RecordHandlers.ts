@@ -3,8 +3,9 @@
 import { everyBound, restoredBoundsAt } from "@chronik-effect/client/admin/LogBounds.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { firstOffsets, type StartAt } from "@chronik-effect/client/consume/FirstOffsets.ts"
 import { watchOpenTransactions } from "@chronik-effect/client/consume/OpenTransactions.ts"
-import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "@chronik-effect/client/consume/TopicReader.ts"
+import { type FoundRecord, type PagesOptions, TopicPages } from "@chronik-effect/client/consume/TopicPages.ts"
 import {
   type Decoded,
   type DecodedParts,
@@ -18,6 +19,7 @@ import type { DecodedView, ReadFrom, RecordView } from "@chronik-effect/core/adm
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import { Context, Effect, Option, Stream } from "effect"
 import { adminErrorOf, type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
@@ -25,11 +27,6 @@ import type { NodeRegistry } from "./NodeRegistry.ts"
 import { WarnCaller } from "./PlanHandlers.ts"
 import { RecordSearch } from "./RecordSearch.ts"
 
-/** The number of partitions whose start offsets are looked up concurrently. */
-const CONCURRENCY = 16
-/** Counting the last records holds a few fetches per partition in memory. */
-const COUNTING_CONCURRENCY = 4
-const READ_COMMITTED = 1
 const PART_BYTES = 1024 * 1024
 /** A smaller `valueBytesMax` does not truncate the JSON of a key. */
 const KEY_JSON_BYTES_MIN = 65_536
@@ -135,7 +132,7 @@ interface Found {
   readonly parts: DecodedParts
 }
 
-/** A compressed page can be much larger than its fetch. Only one part at a time becomes JSON, and a line of the response. */
+/** A compressed batch can be much larger than a page. Only one part at a time becomes JSON, and a line of the response. */
 function* partsOfPage(page: ReadonlyArray<FoundRecord>): Generator<ReadonlyArray<FoundRecord>> {
   let from = 0
   let bytes = 0
@@ -195,26 +192,22 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
       return yield* new InvalidInput({ message })
     }
     const start = startOf(request.from ?? (follow ? "latest" : "earliest"))
-    const each = <E>(lookUp: (partition: number) => Effect.Effect<number, E>) =>
-      Effect.forEach(partitions, (partition) => Effect.map(lookUp(partition), (found) => [partition, found] as const), {
-        concurrency: start._tag === "Last" ? COUNTING_CONCURRENCY : CONCURRENCY
-      })
     const hiddenBeyond = yield* watchOpenTransactions(client, topic, follow ? [] : partitions)
     const ends = follow
       ? undefined
       : yield* everyBound(client, topic, restoredBoundsAt(client, topic, partitions, Admin.LATEST))
     const hidden = yield* hiddenBeyond(Array.from(ends ?? [], ([partition, { offset }]) => [partition, offset]))
     yield* ReportFindings.useSync((report) => report?.(hidden))
-    const starts = yield* each((one) => firstOffset(client, topic, one, start, READ_COMMITTED, ends?.get(one)?.offset))
-    const reader = new TopicReader(client, topic, new Map(starts), { topicId, ends })
+    const knownEnds = ends && partitions.map((partition) => ends.get(partition)!.offset)
+    const firsts = yield* firstOffsets(client, { topic, topicId, partitions, ends: knownEnds }, start)
+    const starts = new Map(partitions.map((partition, at) => [partition, firsts[at]!]))
     const search = new RecordSearch(request.search ?? "", decoder !== undefined)
-    const endOf = (partition: number) => ends?.get(partition)?.offset ?? Number.POSITIVE_INFINITY
-    const isOpen = (partition: number) => reader.positions.get(partition)! < endOf(partition)
-    const unfiltered = Stream.paginate(partitions.filter(isOpen), (open) =>
-      Effect.map(
-        reader.round(open),
-        (found) => [found, open.some(isOpen) ? Option.some(open.filter(isOpen)) : Option.none<Array<number>>()] as const
-      )
+    const select: PagesOptions["select"] = request.search
+      ? (batch, { from, end }) => inSlices(search.candidates(batch, from, end))
+      : undefined
+    const pages = new TopicPages(client, yield* Effect.scope, { topic, topicId, starts, ends, select })
+    const unfiltered = Stream.paginate(pages, () =>
+      Effect.map(pages.next, (found) => [found, pages.isDone ? Option.none() : Option.some(pages)] as const)
     )
     const records = Stream.chunks(unfiltered).pipe(
       Stream.flatMap((page) => Stream.fromIterable(partsOfPage(page))),
