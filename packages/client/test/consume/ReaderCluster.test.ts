@@ -35,7 +35,8 @@ it("follows two topics through a moved, a killed and a frozen leader, and gets e
     )
     for (const [offset, [value, cause]] of Object.entries(faults).entries()) {
       yield* Effect.promise<unknown>(cause)
-      for (const { topic, partition } of places) yield* Effect.promise(() => cluster.produce(topic, { partition, value }))
+      for (const { topic, partition } of places)
+        yield* Effect.promise(() => cluster.produce(topic, { partition, value }))
       for (const feed of feeds) {
         const records = recordsIn((yield* feed.take).batches, { from: 0, end: Infinity })
         if (records instanceof ClientError) return yield* records

@@ -6,7 +6,6 @@
  */
 
 import { dirname, join } from "node:path"
-import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { seesWhole } from "@chronik-effect/client/admin/Visibility.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -23,6 +22,7 @@ import { isBucket, useStore } from "./Bucket.ts"
 import { DIRECTORY_MODE, syncDirectory } from "./Files.ts"
 import { MANIFEST, type Manifest, readManifest, type SavedTopic, writeManifest } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
+import { configsOfTopics } from "./TopicConfigs.ts"
 
 const LOCK_FOLDER = "lock"
 /** The entries that a directory may contain before it has a manifest. */
@@ -154,10 +154,11 @@ const planAgain = Effect.fnUntraced(function* (
     return yield* cannotResume(`topic ${deleted.name} has been ${fate} since it started`)
   }
   // The files may have a key whose tombstone compaction has removed since.
-  for (const { name } of unfinished.topics.filter(isCompacted)) {
-    const kept = (yield* Admin.topicConfigs(client, name)).find((config) => config.name === "delete.retention.ms")
+  const compacted = unfinished.topics.filter(isCompacted).map(({ name }) => name)
+  for (const [at, configs] of (yield* configsOfTopics(client, compacted)).entries()) {
+    const kept = configs.find(({ name }) => name === "delete.retention.ms")
     if (Date.now() - Date.parse(startedAt) > Number(kept?.value ?? 0))
-      return yield* cannotResume(`it is older than the delete.retention.ms of topic ${name}`)
+      return yield* cannotResume(`it is older than the delete.retention.ms of topic ${compacted[at]}`)
   }
   const plan = yield* planBackup(
     client,

@@ -29,6 +29,7 @@ import type { Progress } from "./Progress.ts"
 import { omittedCompanions } from "./QueueTopics.ts"
 import { saveShareGroup } from "./ShareGroupConfigs.ts"
 import { stableRangesOf } from "./StableRange.ts"
+import { configsOfTopics } from "./TopicConfigs.ts"
 
 /** Kafka's `ConfigSource` of a config that is set on the topic. */
 export const SET_ON_TOPIC = 1
@@ -85,7 +86,13 @@ export const planBackup = Effect.fnUntraced(function* (
   yield* requireFilled(client, chosen, isFull, progress)
   const { factorOf } = yield* replicationFactors(client, all)
   const plan = Effect.fnUntraced(function* (some: ReadonlyArray<TopicMetadata>) {
-    const described = yield* Effect.forEach(some, (one) => describeTopic(client, one.name!, factorOf(one)), AT_A_TIME)
+    const configs = yield* configsOfTopics(
+      client,
+      some.map(({ name }) => name!)
+    )
+    // The list has cached them, except for a topic with an error, whose partitions it may lack.
+    const placed = yield* Effect.forEach(some, ({ name }) => client.retry(() => client.placement(name!)))
+    const described = some.map((one, at) => describeTopic(placed[at]!, configs[at]!, factorOf(one)))
     const sources = described.flatMap(({ partitions }) => partitions)
     const ranges = new Map((yield* stableRangesOf(client, sources)).map((range, at) => [sources[at]!, range]))
     return described.map((one): SavedTopic => ({ ...one, partitions: one.partitions.map((at) => ranges.get(at)!) }))
@@ -193,15 +200,15 @@ const readGroups = Effect.fnUntraced(function* (
 
 type DescribedTopic = Omit<SavedTopic, "partitions"> & { readonly partitions: ReadonlyArray<ProduceTarget> }
 
-const describeTopic = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  name: string,
+function describeTopic(
+  topic: TopicMetadata,
+  entries: ReadonlyArray<Admin.ConfigEntry>,
   replicationFactor: number
-): Effect.fn.Return<DescribedTopic, Failure> {
-  const topic = yield* client.atAny(() => client.placement(name))
+): DescribedTopic {
+  const name = topic.name!
   const configs: Record<string, string> = {}
   const inherited: Record<string, string> = {}
-  for (const config of yield* Admin.topicConfigs(client, name)) {
+  for (const config of entries) {
     // Skip replication throttles, because their broker ids apply only to this cluster.
     if (config.value === null || config.name.endsWith(".throttled.replicas")) continue
     if (config.name === IMPORT_SOURCE) continue
@@ -211,4 +218,4 @@ const describeTopic = Effect.fnUntraced(function* (
   }
   const partitions = topic.partitions.map((_, partition) => ({ topic: name, topicId: topic.topicId, partition }))
   return { name, topicId: topic.topicId, replicationFactor, configs, inherited, partitions }
-})
+}

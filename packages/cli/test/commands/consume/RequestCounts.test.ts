@@ -1,8 +1,12 @@
 /** The requests of a read do not grow with its partitions or topics. */
-import { join } from "node:path"
+import { rmSync } from "node:fs"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { InternalClient } from "@chronik-effect/server/admin/caller/InternalClient.ts"
+import { recordHandlers } from "@chronik-effect/server/admin/handlers/RecordHandlers.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { Effect, Stream } from "effect"
 import { Kafka, logLevel } from "kafkajs"
-import { afterAll, beforeAll, expect, it } from "vitest"
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { temporaryDirectory } from "../../../../../test/support/BrokerProcess.ts"
 import { commandLine } from "../../../../../test/support/CommandLine.ts"
 
@@ -57,9 +61,12 @@ it.each([
 })
 
 it.each([{}, { from: { last: 2 } }, { from: { timeMs: 1 } }, { search: "B" }])("admin.records(%j)", async (more) => {
+  // The kit does not list a node's requests to itself. A read uses no other member of the internal client.
+  const kafka = { dedicated: Effect.orDie(makeKafkaClient({ bootstrap: broker.bootstrap })) } as InternalClient
+  const { Records } = recordHandlers(kafka, undefined, Effect.succeed(0))
   const read = (topic: keyof typeof WIDTHS) =>
     requestsOf(async () => {
-      const records = await Array.fromAsync(broker.adminClient.records({ topic, ...more }))
+      const records = await Effect.runPromise(Stream.runCollect(Records({ topic, ...more })))
       expect(records.filter(({ value }) => value === "b")).toHaveLength(WIDTHS[topic])
     })
   expect(await read("wide")).toEqual(await read("narrow"))
@@ -69,7 +76,9 @@ it("backup", async () => {
   const backUp = (...names: ReadonlyArray<string>) =>
     requestsOf(async () => {
       const flags = names.flatMap((name) => ["--topic", name])
-      const printed = await commandLine("backup", join(temporaryDirectory(), "to"), ...flags, "-b", broker.bootstrap)
+      const directory = temporaryDirectory()
+      onTestFinished(() => rmSync(directory, { recursive: true }))
+      const printed = await commandLine("backup", directory, ...flags, "-b", broker.bootstrap)
       expect(printed).toMatchObject({ code: 0 })
     })
   expect(await backUp("wide", ...MANY)).toEqual(await backUp("narrow"))
