@@ -37,7 +37,7 @@ const rangesOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   { topic, partitions, from, to }: ScanOptions
 ): Effect.fn.Return<ReadonlyArray<Range>, Failure> {
-  const { topicId, partitions: all } = yield* ensureTopic(client, topic, false)
+  const { topicId, partitions: all } = yield* ensureTopic(client, topic, { create: false })
   const named = [from, to].flatMap((bound) => (typeof bound === "object" ? [...bound.keys()] : []))
   const unknown = [...(partitions ?? []), ...named].find((partition) => partition >= all.length)
   if (unknown !== undefined) return yield* Effect.fail(missingPartition(topic, unknown, all.length))
@@ -86,7 +86,7 @@ const scanInto = Effect.fnUntraced(function* (
   let known = ranges.length
   const discover = Effect.gen(function* () {
     yield* Effect.sleep(DISCOVERY_MS)
-    const now = yield* patiently(ensureTopic(client, topic, false), topic, onWarning)
+    const now = yield* patiently(ensureTopic(client, topic, { create: false }), topic, onWarning)
     if (now.topicId !== topicId)
       return yield* notRetriable(brokerError(ErrorCode.UNKNOWN_TOPIC_ID, `Topic ${topic}`, "it was deleted."))
     for (; known < now.partitions.length; known++)
