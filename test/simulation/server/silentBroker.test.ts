@@ -100,7 +100,7 @@ class Application {
   #work(client: KafkaClient): Effect.Effect<unknown, unknown, Scope.Scope> {
     return Effect.gen({ self: this }, function* () {
       const limits = { concurrency: 1, deliveryLimit: 5, heldJobsMax: 10, heldBytesMax: 0 }
-      const scheduler = new Scheduler<Delivery>({ ...limits, isPulled: false })
+      const scheduler = new Scheduler<Delivery>({ ...limits, isPulled: false, readsAhead: false })
       const options = { group: TOPIC, topic: TOPIC, takesSurplus: true, onError: this.#onError }
       const consumer = yield* makeShareConsumer(client, options)
       const fork = Effect.runForkWith(yield* Effect.context())

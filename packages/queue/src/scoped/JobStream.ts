@@ -85,7 +85,7 @@ export const streamOf = Effect.fnUntraced(function* <A, R>(source: Source<A>, op
         ? Effect.void
         : onError(error, job)
   }
-  // A job that was acquired ahead would lose an attempt if the stream ended before it.
+  // A job that has started would lose an attempt if the stream ended before it, so each one waits for its pull.
   let pull: () => void
   const onPull = (given: () => void): void => {
     pull = given

@@ -34,6 +34,8 @@ import { HELD_BYTES_MAX, HELD_JOBS_MAX, Scheduler } from "./Scheduler.ts"
 const DEFAULT_TIMEOUT_MS = 300_000
 /** How long a job in its last delivery keeps the worker from fetching. */
 const ISOLATION_MS_MAX = 10_000
+/** How long a job that a stream has read ahead waits for its pull. No lock is shorter than twice this. */
+const AHEAD_MS_MAX = 500
 const WARNING_INTERVAL_MS = 60_000
 const ENDED = "Its topic was deleted and created again while it waited. Redrive the job to run it, or discard it."
 
@@ -46,6 +48,7 @@ export interface RunnerContext<T> extends FailedJobsOptions {
   readonly consumer: ShareConsumer
   readonly abandoned: Deferred.Deferred<void>
   readonly isPulled: boolean
+  readonly readsAhead: boolean
   /** Restores the context of `work()`. A job would otherwise inherit that of the job before it, such as its tenant. */
   readonly inContext: InContext
   readonly fork: (effect: Effect.Effect<unknown>) => Fiber.Fiber<unknown>
@@ -97,6 +100,7 @@ export class Runner<T> {
   #onAbandon = new Set<() => void>()
   /** The attempts of interruptible handlers whose time is over. They are running their finalizers. */
   readonly #ending = new Map<Job, Promise<unknown>>()
+  #stallTimer: ReturnType<typeof setTimeout> | undefined
   #warnAtMs = 0
   #warnOfDiscardsAtMs = 0
   #discards = 0
@@ -109,6 +113,7 @@ export class Runner<T> {
     this.#scheduler = new Scheduler({
       concurrency: options.concurrency ?? 1,
       isPulled: context.isPulled,
+      readsAhead: context.readsAhead,
       deliveryLimit: context.rules.deliveryLimit,
       heldJobsMax: HELD_JOBS_MAX,
       heldBytesMax: HELD_BYTES_MAX
@@ -126,9 +131,19 @@ export class Runner<T> {
       this.#scheduler.arrived(delivery)
       if (this.#scheduler.isIsolated(delivery)) this.#context.consumer.setPaused(true)
     }
+    if (!this.#context.readsAhead || deliveries.length === 0) return
+    this.#context.consumer.request(-this.#scheduler.withdraw())
+    clearTimeout(this.#stallTimer)
+    this.#stallTimer = setTimeout(this.#stalled, AHEAD_MS_MAX).unref()
+  }
+
+  readonly #stalled = (): void => {
+    this.#scheduler.stalled()
+    this.advance()
   }
 
   stop(): void {
+    clearTimeout(this.#stallTimer)
     this.#scheduler.stop()
   }
 

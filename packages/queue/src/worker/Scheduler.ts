@@ -4,6 +4,9 @@
  * The shell reports each event, and then carries out what `advance` returns. A job occupies a slot from its start until
  * its outcome is confirmed, unless it is held: it has failed, and waits for its next attempt with its lock, or its leader
  * is silent.
+ *
+ * A stream may read ahead: it acquires jobs for its free slots before they are pulled. Such a job does not start, and is
+ * declined unless its pull follows soon. **Invariant** Only first deliveries wait for a pull, so crashes cannot use up a job.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 
@@ -16,6 +19,8 @@ export interface SchedulerOptions {
   readonly concurrency: number
   /** Whether each job must answer a call of `pulled`. */
   readonly isPulled: boolean
+  /** Only for a stream, and only if declining a job costs no attempt. */
+  readonly readsAhead: boolean
   readonly deliveryLimit: number
   /** As many jobs as `concurrency` can be held in any case. */
   readonly heldJobsMax: number
@@ -59,6 +64,11 @@ export class Scheduler<A extends Arrival> {
   #pulls: number
   /** The jobs that were requested and have not arrived. It is negative after a fetch that carried accepts. */
   #requested = 0
+  /** How many jobs to acquire beyond the pulls. It doubles with each fetch whose jobs are all pulled in time. */
+  #ahead = 0
+  /** Whether no job has arrived since the redelivered ones without a pull were declined. */
+  #isSifted = true
+  #isStalled = false
   #isStopping = false
 
   constructor(options: SchedulerOptions) {
@@ -73,6 +83,11 @@ export class Scheduler<A extends Arrival> {
 
   get #freeSlots(): number {
     return this.#options.concurrency - this.#running.size - this.#blocked.size
+  }
+
+  /** The pulls that no job can answer yet. It is negative if jobs wait for their pulls. */
+  get #openPulls(): number {
+    return this.#pulls - this.#unhandled.size
   }
 
   /**
@@ -91,10 +106,23 @@ export class Scheduler<A extends Arrival> {
     assert(!this.#arrived.has(job) && !this.#running.has(job), "a delivery must arrive only once")
     if (this.#arrived.size === 0) this.#renewSets()
     this.#requested--
+    this.#isSifted = false
     this.#arrived.add(job)
     this.#unhandled.add(job)
     if (job.deliveryCount >= this.#options.deliveryLimit && !this.#expected.delete(keyOf(job, job.deliveryCount)))
       this.#isolated.add(job)
+  }
+
+  /** Returns how many requested jobs are no longer wanted after a fetch. Another fetch would delay the next outcomes. */
+  withdraw(): number {
+    const count = this.#options.readsAhead && this.#openPulls <= 0 ? Math.max(0, this.#requested) : 0
+    this.#requested -= count
+    return count
+  }
+
+  /** The jobs of the last fetch have waited long enough for their pulls. Another worker may be idle. */
+  stalled(): void {
+    this.#isStalled = true
   }
 
   /** The handler has got the job. */
@@ -102,6 +130,7 @@ export class Scheduler<A extends Arrival> {
     assert(this.#running.has(job), "a handler must have a slot")
     assert(this.#unhandled.delete(job), "a delivery must reach the handler only once")
     this.#pulls--
+    if (this.#options.readsAhead && this.#ahead < this.#options.concurrency) this.#ahead++
   }
 
   /** The job has run for so long that the others must not wait for it. */
@@ -147,20 +176,33 @@ export class Scheduler<A extends Arrival> {
     const start: Array<A> = []
     const decline: Array<A> = []
     for (const job of this.#arrived) {
-      if (this.#declines(job)) {
-        this.#unhandled.delete(job)
+      const hasPull = !this.#options.readsAhead || this.#openPulls + this.#arrived.size > 0
+      if (hasPull ? this.#declines(job) : this.#isStopping || this.#isStalled || job.deliveryCount > 1) {
+        this.#decline(job)
         decline.push(job)
-      } else if (this.#freeSlots > 0) {
+      } else if (hasPull && this.#freeSlots > 0) {
         this.#running.add(job)
         start.push(job)
-      } else break
+      } else if (hasPull || this.#isSifted) break
+      else continue
       this.#arrived.delete(job)
     }
+    this.#isSifted = true
+    this.#isStalled = false
     assert(this.#freeSlots >= 0, "no more jobs may run than the worker has slots")
-    const wanted = Math.min(this.#freeSlots - this.#arrived.size, this.#pulls - this.#unhandled.size)
+    const pulls = this.#openPulls
+    const wanted = Math.min(this.#freeSlots - this.#arrived.size, pulls > 0 ? pulls + this.#ahead : 0)
     const request = this.#isStopping ? 0 : Math.max(0, wanted - this.#requested)
     this.#requested += request
     return { request, isPaused: this.#isolated.size > 0, start, decline }
+  }
+
+  #decline(job: A): void {
+    this.#ahead = 0
+    this.#unhandled.delete(job)
+    // The job returns with the same count, and is then no more suspect than now.
+    if (!this.#isolated.delete(job) && job.deliveryCount >= this.#options.deliveryLimit)
+      this.#expected.add(keyOf(job, job.deliveryCount))
   }
 
   /** V8 keeps the deleted entries of an old set until a full collection, and every job passes through these. */

@@ -1,6 +1,7 @@
 /** The life of a worker: it prepares its group and topics, joins the group, runs jobs and stops. */
 
 import { needing } from "@chronik-effect/client/admin/Denials.ts"
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type Doing, grantsOf } from "@chronik-effect/client/jobs/TaskAdvice.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
@@ -124,6 +125,9 @@ export class JobWorker<T> {
       const { deadLetters, rules } = yield* Effect.mapError(prepareWorker(request), (error) => advised(doing, error))
       if (!hasJobRetention) yield* requireKeptJobs(request)
       const isPulled = this.#options[CONTROL]?.onPull !== undefined
+      // Apache Kafka counts a declined job as an attempt.
+      const mayReadAhead = isPulled && (this.#options.concurrency ?? 1) > 1 && rules.renew && rules.deliveryLimit > 2
+      const readsAhead = mayReadAhead && (yield* isChronik(client))
       const consumer = yield* makeShareConsumer(client, {
         group,
         topic,
@@ -149,7 +153,8 @@ export class JobWorker<T> {
       const endsJobs = rules.areKnown || retryTopics.areUsable || deadLetters.topic !== undefined
       if (onDead && !endsJobs && policy.attempts > rules.deliveryLimit) onError(new QueueError("CONFIG", UNSEEN_DEATHS))
       const signals = { stopping: this.#stopping, abandoned: this.#abandoned }
-      return { ...common, hooks: this.#hooks, consumer, isPulled, rules, policy, retryTopics, deadLetters, ...signals }
+      const source = { consumer, isPulled, readsAhead }
+      return { ...common, ...source, hooks: this.#hooks, rules, policy, retryTopics, deadLetters, ...signals }
     })
   }
 

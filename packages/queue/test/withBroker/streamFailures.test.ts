@@ -57,6 +57,45 @@ it.live.each<readonly [string, (jobs: Jobs) => Effect.Effect<unknown, unknown>]>
   }).pipe(provided)
 )
 
+const NUMBERS = Array.from({ length: 40 }, (_, number) => String(number))
+const countOf = (jobs: Jobs, count: number) =>
+  Stream.runCollect(Stream.mapEffect(Stream.take(jobs, count), (job) => Effect.as(job.accept, job)))
+
+it.live("a stream that ends gives back the jobs that it has read ahead, with all their attempts", () =>
+  Effect.gen(function* () {
+    const { stream, reported } = yield* setUp(...NUMBERS)
+    const jobs: Array<StreamedJob<string>> = []
+    for (const _ of [1, 2, 3, 4]) jobs.push(...(yield* countOf(stream({ concurrency: 20 }), 10)))
+    expect(jobs.map(({ value, attempt }) => `${value}#${attempt}`).sort()).toEqual(
+      NUMBERS.map((one) => `${one}#1`).sort()
+    )
+    expect(reported).toEqual([])
+  }).pipe(provided)
+)
+
+it.live("a stream that stalls leaves the jobs that it has read ahead to another worker", () =>
+  Effect.gen(function* () {
+    const { stream } = yield* setUp(...NUMBERS)
+    const pull = yield* Stream.toPull(stream({ concurrency: 20 }))
+    for (let count = 0; count < 10; count++) yield* (yield* pull)[0].accept
+    const rest = yield* countOf(stream(), 30)
+    expect(rest.map(({ attempt }) => attempt)).toEqual(rest.map(() => 1))
+  }).pipe(Effect.scoped, provided)
+)
+
+it.live("a stream takes many jobs with each fetch", () =>
+  Effect.gen(function* () {
+    const { stream } = yield* setUp(...NUMBERS)
+    const fetches = Effect.map(
+      Effect.promise(() => broker.adminClient.metrics({ search: "chronik_request_duration" })),
+      ({ metrics }) => metrics[0]!.samples.find(({ labels }) => labels.api === "ShareFetch")?.value ?? 0
+    )
+    const before = yield* fetches
+    yield* countOf(stream({ concurrency: 20 }), NUMBERS.length)
+    expect((yield* fetches) - before).toSatisfy((count) => count > 0 && count < NUMBERS.length / 2)
+  }).pipe(provided)
+)
+
 it.live("the job waits for its retry, and a RejectJob ends it at once", () =>
   Effect.gen(function* () {
     const { stream, list } = yield* setUp("a", "b")

@@ -15,7 +15,9 @@ it("workers lose no job, start none early and bound their repeats, with a fault 
       "StoreRetry",
       "blocked",
       "declined",
+      "declined for free",
       "failed stream",
+      "read ahead",
       "repeated",
       "rescued",
       "postponed at a stop"

@@ -58,6 +58,7 @@ interface Worker {
   readonly concurrency: number
   readonly deliveries: Set<Delivery>
   readonly isStream: boolean
+  readonly readsAhead: boolean
   state: "running" | "stopping" | "abandoning"
   /** How the scopes of a stream have closed, from the innermost one. */
   exits: ReadonlyArray<Exit.Exit<void>>
@@ -134,9 +135,11 @@ export class WorkerWorld {
 
   #newWorker(): Worker {
     const [concurrency, isPulled] = [this.#random.pick([1, 2, 5]), this.#random.chance(0.3)]
+    const readsAhead = isPulled && this.#settings.rules.deliveryLimit > 2 && this.#random.chance(0.6)
     const limits = { ...this.#settings.rules, heldJobsMax: HELD_JOBS_MAX, heldBytesMax: HELD_BYTES_MAX }
     return {
-      scheduler: new Scheduler({ concurrency, isPulled, ...limits }),
+      scheduler: new Scheduler({ concurrency, isPulled, readsAhead, ...limits }),
+      readsAhead,
       concurrency,
       deliveries: new Set(),
       isStream: isPulled,
@@ -160,7 +163,14 @@ export class WorkerWorld {
     const waiting = all.filter(({ isWaiting }) => isWaiting)
     const used = all.length - waiting.length + worker.demand
     const bytes = waiting.reduce((sum, { record }) => sum + record.job.bytes, 0)
-    assert(all.every(({ phase }) => phase !== "arrived") && used <= concurrency, "every acquired job must have a slot")
+    const ahead = all.filter(({ phase }) => phase === "arrived")
+    const mayBeAhead = worker.readsAhead && worker.state === "running"
+    assert((mayBeAhead || ahead.length === 0) && used <= concurrency, "every acquired job must have a slot")
+    assert(
+      ahead.every(({ deliveryCount }) => deliveryCount === 1),
+      "only first deliveries may wait for a pull"
+    )
+    if (ahead.length > 0) this.seen.add("read ahead")
     assert(all.length <= concurrency + Math.max(concurrency, HELD_JOBS_MAX), "a worker's jobs must be bounded")
     assert(isPaused === all.some((one) => scheduler.isIsolated(one)), "exactly the suspect jobs must pause fetching")
     const hasRoom = waiting.length <= concurrency || (waiting.length <= HELD_JOBS_MAX && bytes <= HELD_BYTES_MAX)
@@ -185,6 +195,7 @@ export class WorkerWorld {
       worker.deliveries.add(record.holder)
       worker.scheduler.arrived(record.holder)
     }
+    worker.demand -= worker.scheduler.withdraw()
     if (worker.state !== "running" && worker.deliveries.size === 0) this.#replace(worker)
   }
 
@@ -229,7 +240,14 @@ export class WorkerWorld {
 
   #progress(worker: Worker, delivery: Delivery): void {
     const { phase, record } = delivery
-    if (phase === "declined") {
+    if (phase === "arrived") {
+      if (this.#random.chance(0.2)) worker.scheduler.stalled()
+    } else if (phase === "declined" && worker.readsAhead) {
+      this.seen.add("declined for free")
+      if (record.holder === delivery) record.deliveryCount--
+      this.#atBroker(delivery, "release")
+      worker.deliveries.delete(delivery)
+    } else if (phase === "declined") {
       assert(delivery.deliveryCount === 1 && this.#settings.rules.deliveryLimit > 2, "stops must not use up a job")
       this.seen.add(phase)
       this.#loseLock(delivery)
