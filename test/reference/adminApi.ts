@@ -33,7 +33,7 @@ export function adminApiPage(): string {
     "Admin API reference",
     "This page lists the [calls](#calls), [errors](#errors), [event kinds](#event-kinds) and [types](#types) of the admin API. For examples and authentication, see [Admin API](../admin.md).",
     "The signatures describe the client that `connectAdmin()` from `chronik-effect/admin/promises` returns. The Effect client in `chronik-effect/admin` has the same calls.",
-    "Over HTTP, send a call's argument as the JSON body of a POST request. Read-only calls also accept GET with query parameters. A call that returns an `AsyncIterable` responds with NDJSON: one item per line, with blank lines as keep-alives.",
+    "Over HTTP, send a call's argument as the JSON body of a POST request. Read-only calls also accept GET with query parameters. A call that returns an `AsyncIterable` responds with NDJSON: one item per line, with blank lines as keep-alives. The clients use `/rpc` instead. There, a single call that ends within 250 ms gets one complete body, and a slower one gets a blank line every 15 s until its result. Closing the request interrupts the call.",
     "A node rejects an argument with an [unknown field](admin-client.md#unknown-fields). A newer node may add fields to a result, and values to a union.",
     "## Calls",
     table(

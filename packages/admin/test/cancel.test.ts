@@ -1,11 +1,12 @@
 /** Canceled calls release their connection and interrupt their handler. The broker's spans show the handlers. */
 import { execFile } from "node:child_process"
+import { subscribe, unsubscribe } from "node:diagnostics_channel"
 import { once } from "node:events"
 import { promisify } from "node:util"
 import * as Chronik from "@chronik-effect/embedded/effect.ts"
 import { REQUESTS_MAX } from "@chronik-effect/server/io/http/HttpPort.ts"
 import { Context, Effect, Exit, Fiber, Layer, Option, Scope, Stream, Tracer } from "effect"
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest"
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
 import { AdminClient } from "../src/index.ts"
 import { type AdminApi, connectAdmin } from "../src/promises.ts"
 import { serve } from "./Servers.ts"
@@ -122,6 +123,24 @@ describe("a call that gets no response", () => {
     const { address } = await silentServer()
     await expect(connectAdmin({ address, timeoutMs: 1 }).status()).rejects.toMatchObject({ _tag: "Unavailable" })
   })
+})
+
+it("calls share a connection, whether their bodies are whole or streamed", async () => {
+  const streaming = await serve((request, response) =>
+    request.once("data", () => {
+      const exit = { _tag: "Failure", cause: [{ _tag: "Fail", error: { _tag: "NotFound", message: "No." } }] }
+      response.write(`\n${JSON.stringify({ _tag: "Exit", requestId: 0, exit })}\n`, () => response.end("\n"))
+    })
+  )
+  let sockets = 0
+  const count = () => void sockets++
+  subscribe("net.client.socket", count)
+  onTestFinished(() => void unsubscribe("net.client.socket", count))
+  for (const client of [admin, connectAdmin({ address: streaming })])
+    for (let calls = 0; calls < 40; calls++)
+      await expect(client.topic({ topic: "missing" })).rejects.toMatchObject({ _tag: "NotFound" })
+  // `fetch` may open a second connection before the first is free again.
+  expect(sockets).toBeLessThanOrEqual(4)
 })
 
 it("sends nothing if the signal has already aborted", async () => {

@@ -11,17 +11,22 @@ import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
 import { probePort } from "@chronik-effect/platform/net/PortProbe.ts"
 import * as Effect from "effect/Effect"
 import * as FetchHttpClient from "effect/http/FetchHttpClient"
+import * as HttpBody from "effect/http/HttpBody"
 import * as HttpClient from "effect/http/HttpClient"
 import * as HttpClientError from "effect/http/HttpClientError"
 import * as HttpClientRequest from "effect/http/HttpClientRequest"
 import type * as HttpClientResponse from "effect/http/HttpClientResponse"
 import * as Option from "effect/Option"
 import * as RpcClient from "effect/rpc/RpcClient"
+import { RpcClientDefect, RpcClientError } from "effect/rpc/RpcClientError"
+import type { FromServerEncoded, RequestEncoded } from "effect/rpc/RpcMessage"
 import * as RpcSerialization from "effect/rpc/RpcSerialization"
 import * as Schema from "effect/Schema"
+import * as Stream from "effect/Stream"
 import type { AdminOptions } from "../api/AdminApi.ts"
 import { because, CommonError, Unreachable } from "../api/Errors.ts"
 import type { Transport } from "../client/Client.ts"
+import { type Ending, isEnding } from "../client/SingleCall.ts"
 import { hasStartedBrokerWithoutPort } from "./BrokerWithoutPort.ts"
 import { localAdminAddress } from "./LocalCluster.ts"
 import { CHALLENGE_HEADER, localKeys, proofOf } from "./LocalKey.ts"
@@ -187,16 +192,40 @@ const ndjson: typeof lines = {
  * Effect would keep the `fetch` that it finds first, but test suites replace and restore it. A `Fetch` in the caller's
  * context still wins.
  */
-const fetchClient = Effect.service(HttpClient.HttpClient).pipe(
+const makeFetchClient = Effect.service(HttpClient.HttpClient).pipe(
   Effect.provide(FetchHttpClient.layer),
   Effect.provideService(FetchHttpClient.Fetch, (input, init) => globalThis.fetch(input, init))
 )
+let fetchClient: HttpClient.HttpClient | undefined
+
+const badResponse = (message: string, cause?: unknown): RpcClientError =>
+  new RpcClientError({ reason: new RpcClientDefect({ message, cause }) })
+
+/** Reads the body to its end, because an abort would close the connection. */
+const exchangeOver = Effect.fnUntraced(function* (client: HttpClient.HttpClient, request: RequestEncoded) {
+  const parser = ndjson.makeUnsafe()
+  const response = yield* client.post("", { body: HttpBody.text(`${JSON.stringify(request)}\n`, ndjson.contentType) })
+  let ending: Ending | undefined
+  const read = (part: string | Uint8Array) =>
+    Effect.try({
+      try: () => {
+        ending ??= (parser.decode(part) as ReadonlyArray<FromServerEncoded>).find(isEnding)
+      },
+      catch: (cause) => badResponse("Error decoding HTTP response", cause)
+    })
+  const isWhole = Number(response.headers["content-length"]) <= LINE_LENGTH_MAX
+  const body = isWhole ? Effect.flatMap(response.text, read) : Stream.runForEach(response.stream, read)
+  // The result counts even if the connection breaks after it.
+  yield* Effect.catch(body, (error) => (ending === undefined ? Effect.fail(error) : Effect.void))
+  return ending ?? (yield* badResponse("HTTP response ended before RPC request completed"))
+})
 
 /** Uses `fetch` by default, which keeps connections alive between calls and needs no closing. */
 export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClient): Transport =>
   Effect.map(urlOf(options), (url) => {
-    const protocol = Effect.gen(function* () {
-      const http = httpClient ?? (yield* fetchClient)
+    const connect = Effect.gen(function* () {
+      fetchClient ??= Effect.runSync(makeFetchClient)
+      const http = httpClient ?? fetchClient
       const key = keyOf(options)
       const target =
         key !== undefined ? { url, key: key.trim() } : isUser(options) ? undefined : yield* provenKey(http, url)
@@ -206,13 +235,13 @@ export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClie
           return HttpClientRequest.setHeaders(located, { authorization: basicOf(options), [LOGIN_HEADER]: "1" })
         return target === undefined ? located : HttpClientRequest.bearerToken(located, target.key)
       })
-      return yield* RpcClient.makeProtocolHttp(
-        HttpClient.transformResponse(client, Effect.flatMap(failIfRejected(url)))
-      )
+      return HttpClient.transformResponse(client, Effect.flatMap(failIfRejected(url)))
     })
+    const protocol = Effect.flatMap(connect, (client) => RpcClient.makeProtocolHttp(client))
     return {
       name: url,
       diagnose: (error: Unreachable) => diagnose(url, error),
+      exchange: (request: RequestEncoded) => Effect.flatMap(connect, (client) => exchangeOver(client, request)),
       protocol: Effect.provideService(protocol, RpcSerialization.RpcSerialization, ndjson)
     }
   })

@@ -12,6 +12,7 @@ import * as RpcSerialization from "effect/rpc/RpcSerialization"
 import * as Stream from "effect/Stream"
 import { because, Unreachable } from "../api/Errors.ts"
 import type { Transport } from "../client/Client.ts"
+import { isEnding } from "../client/SingleCall.ts"
 
 export interface Link {
   /** The broker's bootstrap address, for error messages. */
@@ -34,7 +35,7 @@ export const inProcess = ({ name, exchange }: Link): Transport => {
       Stream.tap(write),
       Stream.runLast
     )
-    if (Option.exists(last, ({ _tag }) => _tag !== "Chunk")) return
+    if (Option.isSome(last) && isEnding(last.value)) return last.value
     const cause = new Unreachable(
       because({ _tag: "node-unreachable", node: name }, `The broker at ${name} has stopped.`)
     )
@@ -43,11 +44,12 @@ export const inProcess = ({ name, exchange }: Link): Transport => {
   const protocol = RpcClient.Protocol.make((write) =>
     Effect.succeed({
       // An interrupted call closes its iterator, so the broker needs no `Interrupt` message.
-      send: (id, message) => (message._tag === "Request" ? send(message, (one) => write(id, one)) : Effect.void),
+      send: (id, message) =>
+        message._tag === "Request" ? Effect.asVoid(send(message, (one) => write(id, one))) : Effect.void,
       supportsAck: false,
       supportsTransferables: false,
       codecFor: RpcSerialization.ndjson.codecFor
     })
   )
-  return Effect.succeed({ name, protocol, isInProcess: true })
+  return Effect.succeed({ name, exchange: (request) => send(request, () => Effect.void), protocol, isInProcess: true })
 }

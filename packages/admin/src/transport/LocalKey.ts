@@ -51,14 +51,13 @@ export const proofOf = (key: string, challenge: string): string =>
     .digest("base64url")
 
 const keyIn = (folder: string, address: string, port: string): string | undefined => {
+  const { existsSync, readFileSync } = process.getBuiltinModule("node:fs")
+  const file = keyFileIn(folder, address, port)
   try {
-    if (!isPrivateFolder(folder)) return undefined
-    return process
-      .getBuiltinModule("node:fs")
-      .readFileSync(keyFileIn(folder, address, port), "utf8")
-      .trim()
+    // Usually no node of this user has generated a key for the address, and an exception is slow.
+    return existsSync(file) && isPrivateFolder(folder) ? readFileSync(file, "utf8").trim() : undefined
   } catch {
-    // The usual case: no node of this user has generated a key for the address.
+    // The node has just stopped, or this runtime may not read the file.
     return undefined
   }
 }

@@ -51,7 +51,7 @@ export interface ShareConsumerOptions {
 
 export interface ShareConsumer {
   readonly member: SessionOwner["member"]
-  /** Allows the consumer to acquire `count` more records. */
+  /** Allows the consumer to acquire `count` more records. A negative count does not affect a fetch in flight. */
   readonly request: (count: number) => void
   /** While the consumer is paused, it starts no fetch. */
   readonly setPaused: (isPaused: boolean) => void
