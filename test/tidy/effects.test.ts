@@ -22,7 +22,7 @@ const REFERENCES: Readonly<Record<string, string>> = {
   Ports: "setting: the host's ports, unless a simulation, the test kit or TLS between nodes replaces them",
   Preselected: "per fiber: marks one trace",
   Release: "setting: this release, unless an upgrade test acts as another",
-  RequestGate: "per fiber: the rehearsal that the fiber belongs to",
+  RequestGate: "per fiber: the rehearsal, or the merged requests, that the fiber belongs to",
   RequestStages: "per fiber: the stages of the current request",
   ReportFindings: "per fiber: the response of the current admin call",
   RetryMsMax: "per fiber: the limit of one call's retries",

@@ -64,7 +64,12 @@ export const withTopics = (all: Readonly<Record<string, Partitions>>, maxVersion
     maxVersion
   )
 
-const DEFAULTS = [withTopics({}), on(FindCoordinatorApi, () => ({ coordinators: [{ key: "", ...BROKERS[0]! }] }))]
+const DEFAULTS = [
+  withTopics({}),
+  on(FindCoordinatorApi, ({ coordinatorKeys }) => ({
+    coordinators: coordinatorKeys.map((key) => ({ key, ...BROKERS[0]! }))
+  }))
+]
 
 export interface Asked {
   readonly api: string

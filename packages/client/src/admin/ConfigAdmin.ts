@@ -3,6 +3,7 @@
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { type Destination, toConfigOwner, toController } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import {
   DescribeConfigsApi,
   type DescribeConfigsResponse
@@ -49,26 +50,24 @@ const rejection = (
   return code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
 }
 
-/** Runs a call at the right node: only a broker itself can describe or change its own configs. */
-const atOwner = <A>(
-  client: KafkaClient,
-  resource: ConfigResource,
-  call: (connection: Connection) => Effect.Effect<A, ClientError>
-): Effect.Effect<A, ClientError> =>
-  resource.kind === "broker" && resource.name !== ""
-    ? client.atBroker(Number(resource.name), call)
-    : client.atController(call)
+const ownerOf = ({ kind, name }: ConfigResource): Destination =>
+  toConfigOwner({ resourceType: RESOURCE_TYPES[kind], resourceName: name })
+
+/** The documentation is most of a response. */
+type Wanted = { readonly omitsDocumentation?: boolean }
 
 /** Returns all configs of the resource, sorted by name. */
 export const describeConfigs = (
   client: KafkaClient,
-  resource: ConfigResource
+  resource: ConfigResource,
+  wanted?: Wanted
 ): Effect.Effect<ReadonlyArray<DescribedConfig>, ClientError> =>
-  atOwner(client, resource, (connection) => describeConfigsAt(connection, resource))
+  client.at(ownerOf(resource), (connection) => describeConfigsAt(connection, resource, wanted))
 
 /** Returns the sorted names of the groups that have configs of their own, whether or not the groups exist. */
 export const configuredGroups = (client: KafkaClient): Effect.Effect<ReadonlyArray<string>, ClientError> =>
-  client.atController(
+  client.at(
+    toController(),
     Effect.fnUntraced(function* (connection) {
       const what = "Listing the configs of groups"
       if (connection.versionOf(ListConfigResourcesApi) === 0)
@@ -82,7 +81,8 @@ export const configuredGroups = (client: KafkaClient): Effect.Effect<ReadonlyArr
 /** Like `describeConfigs`, as one broker knows them. */
 export const describeConfigsAt = (
   connection: Connection,
-  resource: ConfigResource
+  resource: ConfigResource,
+  { omitsDocumentation }: Wanted = {}
 ): Effect.Effect<ReadonlyArray<DescribedConfig>, ClientError> =>
   Effect.gen(function* () {
     const asked = {
@@ -93,7 +93,8 @@ export const describeConfigsAt = (
     const response = yield* connection.request(DescribeConfigsApi, {
       resources: [asked],
       includeSynonyms: true,
-      includeDocumentation: Number(connection.versionOf(DescribeConfigsApi)) >= DOCUMENTATION_FROM
+      includeDocumentation:
+        !omitsDocumentation && Number(connection.versionOf(DescribeConfigsApi)) >= DOCUMENTATION_FROM
     })
     const result = response.results[0]
     const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
@@ -110,7 +111,7 @@ export const alterConfigs = Effect.fn("ConfigAdmin.alterConfigs")(
     changes: ReadonlyArray<ConfigChange>,
     validateOnly = false
   ): Effect.Effect<void, ClientError> =>
-    atOwner(client, resource, (connection) =>
+    client.at(ownerOf(resource), (connection) =>
       Effect.gen(function* () {
         const configs = changes.map((change) =>
           change._tag === "Set"

@@ -1,5 +1,7 @@
 /** Asks the nodes what a change of configs would make them delete. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toBroker } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { PreviewConfigsApi, type PreviewConfigsResponse } from "@chronik-effect/core/protocol/private/PreviewConfigs.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
@@ -39,7 +41,7 @@ export const previewConfigs = Effect.fnUntraced(function* (
     })
   })
   const atBroker = Effect.forEach(chunksOf(places, PARTITIONS_PER_REQUEST), (some) =>
-    client.atBroker(Number(resourceName), (connection) => call(connection, some))
+    client.at(toBroker(Number(resourceName)), (connection) => call(connection, some))
   )
   const results =
     kind === "broker" && resourceName !== ""

@@ -2,7 +2,7 @@
  * Finds out whether a list of groups or transactions is incomplete. Each broker lists only what it coordinates, so a
  * list lacks a coordinator partition that is moving, or has no leader.
  */
-import { type Coverage, judgeCoverage } from "@chronik-effect/core/coordinator/Coverage.ts"
+import { type Coverage, Covered, judgeCoverage } from "@chronik-effect/core/coordinator/Coverage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
@@ -27,7 +27,8 @@ const SENTENCES: Sentences<CoordinatorReason> = {
     "Check the cluster's status."
 }
 
-type Parts = ReadonlyArray<{ readonly coverage: Coverage }>
+/** The responses of all brokers to one list request. */
+export type Parts = ReadonlyArray<{ readonly coverage: Coverage }>
 
 const verdictOn = (parts: Parts) => judgeCoverage(parts.map(({ coverage }) => coverage))
 
@@ -39,34 +40,44 @@ export const unlessMoved =
       ? brokerError(ErrorCode.NOT_COORDINATOR, `Listing ${listed}`, "the coordinators keep changing")
       : undefined
 
-/** Returns an error if the nodes say that a coordinator partition has no leader. */
-export const missingLeader = (listed: Listed, parts: Parts): ClientError | undefined =>
-  verdictOn(parts) === "lacks-leader"
-    ? brokerError(
-        ErrorCode.COORDINATOR_NOT_AVAILABLE,
-        `Listing ${listed}`,
-        `a partition of ${TOPICS[listed]} has no leader`
+export type CoordinatorFindings = ReadonlyArray<Finding<CoordinatorReason>>
+
+export interface ListRead {
+  /** Without them, and with Apache Kafka, the answer comes from a later read of the metadata. */
+  readonly parts?: Parts
+  /** Whether the client is known to have the permission to describe the coordinators' topic. */
+  readonly seesTopic?: boolean
+}
+
+function leaderless(
+  client: KafkaClient,
+  topic: string,
+  { parts = [], seesTopic }: ListRead
+): Effect.Effect<ReadonlyArray<number>, ClientError> {
+  if (verdictOn(parts) !== "unknown") {
+    const lacksLeader = (at: number): boolean => parts.every(({ coverage }) => coverage[at] === Covered.NO_LEADER)
+    return Effect.succeed([...parts[0]!.coverage.keys()].filter(lacksLeader))
+  }
+  // A broker logs a denial if the request names a forbidden topic.
+  return Effect.map(
+    client.retry(() => client.metadata(seesTopic ? [topic] : null)),
+    ({ topics }) =>
+      (topics.find(({ name }) => name === topic)?.partitions ?? []).flatMap(({ leaderId, partitionIndex }) =>
+        leaderId < 0 ? partitionIndex : []
       )
-    : undefined
-
-type Findings = Effect.Effect<ReadonlyArray<Finding<CoordinatorReason>>, ClientError>
-
-const findingsAmong = (client: KafkaClient, listed: Listed, names: ReadonlyArray<string> | null): Findings =>
-  Effect.map(
-    client.retry(() => client.metadata(names)),
-    ({ topics }) => {
-      const topic = TOPICS[listed]
-      const all = topics.find(({ name }) => name === topic)?.partitions ?? []
-      const partitions = all.filter(({ leaderId }) => leaderId < 0).map(({ partitionIndex }) => partitionIndex)
-      if (partitions.length === 0) return []
-      return [findingOf("unknown", SENTENCES, { _tag: "coordinator-unavailable", listed, topic, partitions })]
-    }
   )
+}
 
-/** For a client that may describe the coordinators' topic. */
-export const coordinatorFindings = (client: KafkaClient, listed: Listed): Findings =>
-  findingsAmong(client, listed, [TOPICS[listed]])
-
-/** For any client. It asks for all topics, because a broker logs a denial if the request names a forbidden one. */
-export const visibleCoordinatorFindings = (client: KafkaClient, listed: Listed): Findings =>
-  findingsAmong(client, listed, null)
+/** Returns a finding if a list may lack entries, because a coordinator partition has no leader. */
+export function coordinatorFindings(
+  client: KafkaClient,
+  listed: Listed,
+  read: ListRead = {}
+): Effect.Effect<CoordinatorFindings, ClientError> {
+  const topic = TOPICS[listed]
+  return Effect.map(leaderless(client, topic, read), (partitions) =>
+    partitions.length === 0
+      ? []
+      : [findingOf("unknown", SENTENCES, { _tag: "coordinator-unavailable", listed, topic, partitions })]
+  )
+}

@@ -4,12 +4,21 @@
  * Classic, consumer-protocol (KIP-848) and share groups are described by different APIs; this module returns one shape
  * for all. It deliberately does not implement group membership.
  */
+
 import { sorting } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
-import { OffsetFetchApi, type OffsetFetchRequest } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
-import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
+import {
+  OffsetFetchApi,
+  type OffsetFetchRequest,
+  type OffsetFetchResponse
+} from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
+import {
+  DescribeGroupsApi,
+  type DescribeGroupsResponse
+} from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { ListGroupsApi, type ListGroupsResponse } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
 import { OffsetDeleteApi } from "@chronik-effect/core/protocol/messages/47_OffsetDelete.ts"
@@ -24,13 +33,15 @@ import {
 } from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
 import { decodeVersionedLenient } from "@chronik-effect/core/protocol/records/CoordinatorRecord.ts"
 import { onGroup, onTopic } from "@chronik-effect/core/security/Denial.ts"
-import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
+import { forEachInSlices, inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { unlessMoved } from "./Coordinators.ts"
-import { lookUpShareGroup } from "./ShareGroupAdmin.ts"
+import { isError } from "../connection/Leaders.ts"
+import { type Parts, unlessMoved } from "./Coordinators.ts"
+import { type ByGroup, resultOf, rowsOf } from "./GroupRouting.ts"
+import { lookUpShareGroups } from "./ShareGroupAdmin.ts"
 
 export type GroupListing = ListGroupsResponse["groups"][number]
 
@@ -71,6 +82,8 @@ export const BY_NAME_MAX = 9
 const ALL_TOPICS_FROM = 2
 export const STABLE_FROM = 7
 export const MANY_GROUPS_FROM = 8
+/** For a broker whose requests take only one group. */
+const OLD_REQUESTS_AT_ONCE = 16
 const CONSUMER_PROTOCOL = "consumer"
 
 /** Apache Kafka ignores it. */
@@ -81,8 +94,14 @@ export const listGroups = (
   client: KafkaClient,
   filter?: GroupFilter
 ): Effect.Effect<ReadonlyArray<GroupListing>, ClientError> =>
-  Effect.flatMap(listReadableGroups(client, filter), ({ groups, isComplete }) =>
-    isComplete ? Effect.succeed(groups) : brokerError(ErrorCode.KAFKA_STORAGE_ERROR, "Listing groups", GROUPS_MISSING)
+  Effect.map(listUndamagedGroups(client, filter), ({ groups }) => groups)
+
+/** Like `listGroups`, with what `coordinatorFindings` needs. */
+export const listUndamagedGroups = (client: KafkaClient, filter?: GroupFilter): Effect.Effect<GroupList, ClientError> =>
+  Effect.filterOrFail(
+    listReadableGroups(client, filter),
+    ({ isComplete }) => isComplete,
+    () => brokerError(ErrorCode.KAFKA_STORAGE_ERROR, "Listing groups", GROUPS_MISSING)
   )
 
 export const GROUPS_MISSING =
@@ -92,12 +111,16 @@ export const GROUPS_MISSING =
 interface GroupList {
   readonly groups: ReadonlyArray<GroupListing>
   readonly isComplete: boolean
+  readonly parts: Parts
 }
 
 /** Like `listGroups`, but omits the groups of a damaged `__consumer_offsets` partition instead of failing. */
 export const listReadableGroups = (client: KafkaClient, filter?: GroupFilter): Effect.Effect<GroupList, ClientError> =>
-  Effect.flatMap(listGroupsByCoordinator(client, filter), ({ groups: all, isComplete }) =>
-    Effect.map(inSlices(sorting(all, (a, b) => (a.groupId < b.groupId ? -1 : 1))), (groups) => ({ groups, isComplete }))
+  Effect.flatMap(listGroupsByCoordinator(client, filter), (list) =>
+    Effect.map(inSlices(sorting(list.groups, (a, b) => (a.groupId < b.groupId ? -1 : 1))), (groups) => ({
+      ...list,
+      groups
+    }))
   )
 
 /** Like `listReadableGroups`, but lists the groups of each broker together. */
@@ -107,7 +130,8 @@ export const listGroupsByCoordinator = (
 ): Effect.Effect<GroupList, ClientError> =>
   Effect.map(askCoordinators(client, filter, true), (parts) => ({
     groups: parts.flatMap(({ groups }) => groups),
-    isComplete: parts.every(({ errorCode }) => errorCode === ErrorCode.NONE)
+    isComplete: parts.every(({ errorCode }) => errorCode === ErrorCode.NONE),
+    parts: parts.map(({ coverage }) => ({ coverage }))
   }))
 
 /** One broker's groups. */
@@ -133,24 +157,30 @@ export const askCoordinators = (
 
 /** Describes a group. Fails with GROUP_ID_NOT_FOUND if it does not exist. */
 export const describeGroup = (client: KafkaClient, groupId: string): Effect.Effect<DescribedGroup, ClientError> =>
-  client.atCoordinator(groupId, (connection) =>
-    Effect.gen(function* () {
-      const consumer = yield* Effect.catchIf(
-        describeConsumer(connection, groupId),
-        ({ kind }) => kind === "unsupported",
-        () => Effect.undefined
-      )
-      if (consumer !== undefined) return consumer
-      return yield* Effect.catchIf(
-        describeClassic(connection, groupId),
-        ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
-        (notFound) =>
-          Effect.flatMap(lookUpShareGroup(connection, groupId), (group) =>
-            typeof group === "string" ? notFound : Effect.succeed(assignedByBroker("share", group))
-          )
-      )
-    })
+  client.at(toGroup(groupId), (connection) =>
+    Effect.flatMap(describeGroupsAt(connection, [groupId]), resultOf(groupId))
   )
+
+/** Describes groups at their coordinator, with one request per type. A missing group has the error GROUP_ID_NOT_FOUND. */
+export const describeGroupsAt = Effect.fnUntraced(function* (
+  connection: Connection,
+  groupIds: ReadonlyArray<string>
+): Effect.fn.Return<ByGroup<DescribedGroup>, ClientError> {
+  const found = yield* describeConsumers(connection, groupIds)
+  const others = groupIds.filter((id) => !found.has(id))
+  if (others.length === 0) return found
+  const { groups } = yield* connection.request(DescribeGroupsApi, { groups: others })
+  const rowOf = rowsOf(others, groups, ({ groupId }) => groupId)
+  const missing: Array<string> = []
+  for (const id of others) {
+    const group = classicOf(id, rowOf(id))
+    found.set(id, group)
+    if (isError(group) && group.code === ErrorCode.GROUP_ID_NOT_FOUND) missing.push(id)
+  }
+  for (const [id, group] of yield* lookUpShareGroups(connection, missing))
+    if (typeof group !== "string") found.set(id, isError(group) ? group : assignedByBroker("share", group))
+  return found
+})
 
 /** Like `describeGroup`, but returns undefined if the group does not exist. */
 export const lookUpGroup = (client: KafkaClient, id: string): Effect.Effect<DescribedGroup | undefined, ClientError> =>
@@ -168,18 +198,21 @@ export const membersOf = (group: DescribedGroup): ((place: TopicPartition) => Re
   return (place) => byPartition.get(keyOf(place))?.map(({ member }) => member) ?? []
 }
 
-/** Returns undefined if there is no consumer-protocol group with this id. */
-const describeConsumer = Effect.fnUntraced(function* (
-  connection: Connection,
-  groupId: string
-): Effect.fn.Return<DescribedGroup | undefined, ClientError> {
-  const response = yield* connection.request(ConsumerGroupDescribeApi, { groupIds: [groupId] })
-  const group = response.groups[0]
-  const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-  // Kafka 3.9 offers the API even if the consumer protocol is disabled.
-  if (code === ErrorCode.GROUP_ID_NOT_FOUND || code === ErrorCode.UNSUPPORTED_VERSION) return undefined
-  if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, group?.errorMessage)
-  return assignedByBroker("consumer", group)
+/** Omits the ids that belong to no consumer-protocol group. */
+const describeConsumers = Effect.fnUntraced(function* (connection: Connection, groupIds: ReadonlyArray<string>) {
+  const found = new Map<string, DescribedGroup | ClientError>()
+  if (groupIds.length === 0 || typeof connection.versionOf(ConsumerGroupDescribeApi) !== "number") return found
+  const { groups } = yield* connection.request(ConsumerGroupDescribeApi, { groupIds })
+  const rowOf = rowsOf(groupIds, groups, ({ groupId }) => groupId)
+  for (const id of groupIds) {
+    const group = rowOf(id)
+    const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+    // Kafka 3.9 offers the API even if the consumer protocol is disabled.
+    if (code === ErrorCode.GROUP_ID_NOT_FOUND || code === ErrorCode.UNSUPPORTED_VERSION) continue
+    const isDescribed = group !== undefined && code === ErrorCode.NONE
+    found.set(id, isDescribed ? assignedByBroker("consumer", group) : rejected(code, id, group?.errorMessage))
+  }
+  return found
 })
 
 function assignedByBroker(
@@ -204,18 +237,16 @@ function assignedByBroker(
   }
 }
 
-const describeClassic = Effect.fnUntraced(function* (
-  connection: Connection,
-  groupId: string
-): Effect.fn.Return<DescribedGroup, ClientError> {
-  const response = yield* connection.request(DescribeGroupsApi, { groups: [groupId] })
-  const group = response.groups[0]
+function classicOf(
+  groupId: string,
+  group: DescribeGroupsResponse["groups"][number] | undefined
+): DescribedGroup | ClientError {
   // Before version 6, a group that does not exist is reported as Dead.
   const code =
     group?.groupState === "Dead" && group.errorCode === ErrorCode.NONE
       ? ErrorCode.GROUP_ID_NOT_FOUND
       : (group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
-  if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, group?.errorMessage)
+  if (group === undefined || code !== ErrorCode.NONE) return rejected(code, groupId, group?.errorMessage)
   return {
     groupId,
     type: "classic",
@@ -233,7 +264,7 @@ const describeClassic = Effect.fnUntraced(function* (
       assignment: group.protocolType === CONSUMER_PROTOCOL ? assignmentOf(member.memberAssignment) : []
     }))
   }
-})
+}
 
 const rejected = (code: number, groupId: string, detail: string | null | undefined): ClientError =>
   brokerError(code, `Group ${groupId}`, detail)
@@ -264,7 +295,7 @@ export const groupOffsets = (
   client: KafkaClient,
   groupId: string
 ): Effect.Effect<ReadonlyArray<CommittedOffset>, ClientError> =>
-  client.atCoordinator(groupId, (connection) => groupOffsetsAt(connection, groupId, false))
+  client.at(toGroup(groupId), (connection) => groupOffsetsAt(connection, groupId, false))
 
 /** Stands for an offset that an open transaction has written. */
 export const PENDING_OFFSET = -2
@@ -285,23 +316,49 @@ export const groupOffsetsAt = Effect.fnUntraced(function* (
   const requireStable = wantsStable && version >= STABLE_FROM
   const request = many ? { groups: [{ groupId, topics }], requireStable } : { groupId, topics, requireStable }
   const response = yield* connection.requestIn(OffsetFetchApi, version, request)
-  const group = many ? response.groups[0] : response
+  const offsets = committedIn(groupId, many ? response.groups[0] : response)
+  return isError(offsets) ? yield* offsets : offsets
+})
+
+/** Returns all committed offsets of some groups of one coordinator, without their metadata. */
+export const offsetsOfGroupsAt = Effect.fnUntraced(function* (
+  connection: Connection,
+  groupIds: ReadonlyArray<string>
+): Effect.fn.Return<ByGroup<ReadonlyArray<CommittedOffset>>, ClientError> {
+  const version = connection.versionOf(OffsetFetchApi)
+  if (typeof version !== "number" || version < MANY_GROUPS_FROM || groupIds.length === 0) {
+    const read = (id: string) => Effect.catch(groupOffsetsAt(connection, id, false), Effect.succeed)
+    const all = yield* Effect.forEach(groupIds, read, { concurrency: OLD_REQUESTS_AT_ONCE })
+    return new Map(groupIds.map((id, at) => [id, all[at]!]))
+  }
+  const request = { groups: groupIds.map((groupId) => ({ groupId, topics: null })), omitsMetadata: true }
+  const { groups } = yield* connection.requestIn(OffsetFetchApi, Math.min(version, BY_NAME_MAX), request)
+  const rowOf = rowsOf(groupIds, groups, ({ groupId }) => groupId)
+  const found = new Map<string, ReadonlyArray<CommittedOffset> | ClientError>()
+  yield* forEachInSlices(groupIds, (id) => found.set(id, committedIn(id, rowOf(id))))
+  return found
+})
+
+function committedIn(
+  groupId: string,
+  group: OffsetFetchResponse | OffsetFetchResponse["groups"][number] | undefined
+): ReadonlyArray<CommittedOffset> | ClientError {
   const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-  if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, null)
+  if (group === undefined || code !== ErrorCode.NONE) return rejected(code, groupId, null)
   const offsets: Array<CommittedOffset> = []
   for (const { name: topic, partitions } of group.topics) {
     for (const { partitionIndex: partition, committedOffset: offset, metadata, errorCode } of partitions) {
       if (errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT)
         offsets.push({ topic, partition, offset: PENDING_OFFSET, metadata: "" })
       else if (errorCode !== ErrorCode.NONE)
-        return yield* brokerError(errorCode, `Fetching the committed offset of ${topic}-${partition}`, null, [
+        return brokerError(errorCode, `Fetching the committed offset of ${topic}-${partition}`, null, [
           onTopic("DESCRIBE", topic)
         ])
       else if (offset >= 0) offsets.push({ topic, partition, offset, metadata: metadata ?? "" })
     }
   }
-  return offsets.sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
-})
+  return offsets.sort(byTopicPartition)
+}
 
 /** Commits offsets from outside the group. The broker accepts them only while the group has no members. */
 export const setGroupOffsets = (
@@ -309,7 +366,7 @@ export const setGroupOffsets = (
   groupId: string,
   offsets: ReadonlyArray<TopicPartition & { readonly offset: number; readonly metadata?: string }>
 ): Effect.Effect<void, ClientError> =>
-  client.atCoordinator(groupId, (connection) =>
+  client.at(toGroup(groupId), (connection) =>
     Effect.gen(function* () {
       const offered = connection.versionOf(OffsetCommitApi)
       if (typeof offered !== "number") return yield* offered
@@ -345,7 +402,7 @@ export const deleteGroups = (
   client: KafkaClient,
   groupsNames: ReadonlyArray<string>
 ): Effect.Effect<ReadonlyMap<string, ClientError | undefined>, ClientError> =>
-  client.atCoordinator(groupsNames[0]!, (connection) =>
+  client.at(toGroup(groupsNames[0]!), (connection) =>
     Effect.flatMap(connection.request(DeleteGroupsApi, { groupsNames }), (response) => {
       const results = new Map(response.results.map((one) => [one.groupId, one]))
       const errorOf = (id: string): ClientError | undefined => {
@@ -361,7 +418,7 @@ export const deleteGroups = (
 
 export const deleteGroup = Effect.fn("GroupAdmin.deleteGroup")(
   (client: KafkaClient, groupId: string): Effect.Effect<void, ClientError> =>
-    client.atCoordinator(groupId, (connection) =>
+    client.at(toGroup(groupId), (connection) =>
       Effect.gen(function* () {
         const response = yield* connection.request(DeleteGroupsApi, { groupsNames: [groupId] })
         const gone = response.results[0]
@@ -378,7 +435,7 @@ export const deleteOffsets = Effect.fn("GroupAdmin.deleteOffsets")(
     topic: string,
     partitions: ReadonlyArray<number>
   ): Effect.Effect<void, ClientError> =>
-    client.atCoordinator(groupId, (connection) =>
+    client.at(toGroup(groupId), (connection) =>
       Effect.gen(function* () {
         const topics = [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex })) }]
         const response = yield* connection.request(OffsetDeleteApi, { groupId, topics })

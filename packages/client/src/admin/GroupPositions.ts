@@ -2,8 +2,9 @@
  * Computes a group's offsets and lag per partition, and the target offsets of a reset.
  */
 
-import { type GroupProgress, type LagPosition, lagIn } from "@chronik-effect/core/model/Lag.ts"
+import { type GroupProgress, type LagPosition, type LogSpan, lagIn } from "@chronik-effect/core/model/Lag.ts"
 import type { Diagnosis } from "@chronik-effect/core/model/StateTexts.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import * as Effect from "effect/Effect"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
@@ -18,13 +19,12 @@ import {
   type TopicPartition
 } from "./GroupAdmin.ts"
 import { type GroupStates, withStates } from "./GroupStates.ts"
-import { END, offsetsOf, START } from "./LogOffsets.ts"
+import { END, PAGED, readOffsets, START } from "./LogOffsets.ts"
 import { readTopicLogs, type TopicLogs } from "./LogSpans.ts"
 import { lookUpShareGroup, setShareOffsets, shareOffsets } from "./ShareGroupAdmin.ts"
-import * as Admin from "./TopicAdmin.ts"
+import { findTopics } from "./TopicAdmin.ts"
 
-/** The number of partitions that are queried concurrently. */
-const CONCURRENCY = 16
+const keyOf = ({ topic, partition }: TopicPartition): string => `${topic} ${partition}`
 
 export interface Position extends LagPosition {
   readonly diagnosis: Diagnosis
@@ -39,7 +39,7 @@ export interface GroupRef {
   readonly isShare: boolean
 }
 
-interface StoredOffset extends TopicPartition {
+export interface StoredOffset extends TopicPartition {
   readonly offset: number
   readonly metadata?: string
   readonly lag?: number | undefined
@@ -64,7 +64,7 @@ export const resolveGroup = Effect.fnUntraced(function* (
   groupId: string,
   wantsShare: boolean
 ): Effect.fn.Return<GroupRef, ClientError> {
-  const found = yield* client.atCoordinator(groupId, (connection) => lookUpShareGroup(connection, groupId))
+  const found = yield* client.at(toGroup(groupId), (connection) => lookUpShareGroup(connection, groupId))
   if (typeof found !== "string" || !wantsShare) return { groupId, isShare: typeof found !== "string" }
   if (found === "unsupported") {
     const message = `Cannot use ${groupId} as a share group: the cluster does not support share groups, or has disabled them.`
@@ -82,28 +82,27 @@ export const resolveGroup = Effect.fnUntraced(function* (
 export type GroupPlaces = ReadonlyArray<TopicPartition & Partial<StoredOffset>>
 
 /** Returns the partitions that have a stored offset or are assigned to a member. */
-export const groupPlaces = (
-  client: KafkaClient,
-  group: GroupRef,
-  members: ReadonlyArray<GroupMember>
-): Effect.Effect<GroupPlaces, ClientError> =>
-  Effect.map(storedOffsets(client, group), (offsets) => {
-    const all = [...members.flatMap(({ assignment }) => assignment), ...offsets]
-    return [...new Map(all.map((one) => [`${one.topic} ${one.partition}`, one])).values()].sort(byTopicPartition)
-  })
+export function placesIn(members: ReadonlyArray<GroupMember>, offsets: ReadonlyArray<StoredOffset>): GroupPlaces {
+  const all = [...members.flatMap(({ assignment }) => assignment), ...offsets]
+  return [...new Map(all.map((one) => [keyOf(one), one])).values()].sort(byTopicPartition)
+}
 
 /** Reads the logs of the places' topics. Call it after the offsets are read, so that no offset overtakes its log's end. */
 export const logsOfPlaces = (
   client: KafkaClient,
   places: GroupPlaces,
-  isVisible: (topic: string) => boolean
+  isVisible: (topic: string) => boolean,
+  timeoutMs: number = Number.POSITIVE_INFINITY
 ): Effect.Effect<TopicLogs, ClientError> => {
   const names = Map.groupBy(new Set(places.map(({ topic }) => topic)), isVisible)
   // Half of the timeout leaves a caller the time to report the other partitions.
-  return Effect.map(readTopicLogs(client, names.get(true) ?? [], client.timeoutMs / 2), ({ spans, hidden }) => ({
-    spans,
-    hidden: new Set([...hidden, ...(names.get(false) ?? [])])
-  }))
+  return Effect.map(
+    readTopicLogs(client, names.get(true) ?? [], Math.min(timeoutMs, client.timeoutMs / 2)),
+    ({ spans, hidden }) => ({
+      spans,
+      hidden: new Set([...hidden, ...(names.get(false) ?? [])])
+    })
+  )
 }
 
 /** A share group's lag comes from the broker, because only the broker knows which records are finished. */
@@ -130,7 +129,7 @@ export const lagsOf = Effect.fnUntraced(function* (
   isVisible: (topic: string) => boolean = () => true
 ): Effect.fn.Return<GroupProgress, ClientError> {
   const isShare = group.type === "share"
-  const places = yield* groupPlaces(client, { groupId: group.groupId, isShare }, group.members)
+  const places = placesIn(group.members, yield* storedOffsets(client, { groupId: group.groupId, isShare }))
   return progressIn(yield* logsOfPlaces(client, places, isVisible), places, isShare)
 })
 
@@ -157,36 +156,23 @@ export type ResetTarget =
   | { readonly _tag: "Shift"; readonly by: number }
   | { readonly _tag: "Time"; readonly timestampMs: number }
 
-/**
- * Returns the target offset, clamped to the log. `from` is the current committed offset. A time after the last record
- * selects the end.
- */
-const targetOffset = (
-  client: KafkaClient,
-  topic: string,
-  partition: number,
-  target: ResetTarget,
-  from: number | undefined
-): Effect.Effect<number, ClientError> =>
-  Effect.gen(function* () {
-    const { start, end } = yield* offsetsOf(client, { topic, partition }, { start: START, end: END })
-    switch (target._tag) {
-      case "Earliest":
-        return start
-      case "Latest":
-        return end
-      case "Offset":
-        return Math.min(end, Math.max(start, target.offset))
-      case "Each":
-        return Math.min(end, Math.max(start, target.offsetOf({ topic, partition })))
-      case "Shift":
-        return Math.min(end, Math.max(start, (from ?? start) + target.by))
-      case "Time": {
-        const found = yield* Admin.listOffset(client, topic, partition, target.timestampMs)
-        return found < 0 ? end : found
-      }
-    }
-  })
+/** Returns the offset that a reset asks for, which may be outside the log. `found` is the offset of a time. */
+function wantedOffset(target: ResetTarget, { start, end }: LogSpan, place: Omit<Reset, "offset">, found = -1): number {
+  switch (target._tag) {
+    case "Earliest":
+      return start
+    case "Latest":
+      return end
+    case "Offset":
+      return target.offset
+    case "Each":
+      return target.offsetOf(place)
+    case "Shift":
+      return (place.from ?? start) + target.by
+    case "Time":
+      return found < 0 ? end : found
+  }
+}
 
 export interface Reset extends TopicPartition {
   readonly from: number | undefined
@@ -199,7 +185,10 @@ export interface ResetScope {
   readonly partitions: ReadonlyArray<number>
 }
 
-/** Plans a reset without changing anything. Without topics, it covers all partitions with a committed offset. */
+/**
+ * Plans a reset without changing anything. Without topics, it covers all partitions with a committed offset. Each offset
+ * stays within its log, and a time after the last record selects the end.
+ */
 export const planReset = (
   client: KafkaClient,
   group: GroupRef,
@@ -217,24 +206,25 @@ export const planReset = (
       )
     )
     const places: Array<TopicPartition> = topics.length === 0 ? committed.filter(({ topic }) => own.has(topic)) : []
+    const whole = topics.flatMap(({ name, partitions }) => (partitions.length === 0 ? name : []))
+    const found = yield* findTopics(client, whole)
     for (const { name, partitions } of topics) {
-      const wanted =
-        partitions.length > 0
-          ? partitions
-          : (yield* Admin.findTopic(client, name)).partitions.map(({ partitionIndex }) => partitionIndex)
+      const wanted = partitions.length > 0 ? partitions : found.get(name)!.partitions.map((one) => one.partitionIndex)
       for (const partition of wanted) places.push({ topic: name, partition })
     }
-    return yield* Effect.forEach(
-      [...places].sort(byTopicPartition),
-      ({ topic, partition }) => {
-        const from = committed.find((one) => one.topic === topic && one.partition === partition)?.offset
-        return Effect.map(targetOffset(client, topic, partition, target, from), (offset) => ({
-          topic,
-          partition,
-          from,
-          offset
-        }))
-      },
-      { concurrency: CONCURRENCY }
-    )
+    const offsets = new Map(committed.map((one) => [keyOf(one), one.offset]))
+    const sorted = places
+      .sort(byTopicPartition)
+      .map((one) => ({ topic: one.topic, partition: one.partition, from: offsets.get(keyOf(one)) }))
+    const logs = yield* readOffsets(client, sorted, { start: START, end: END }, PAGED)
+    const byTime =
+      target._tag === "Time"
+        ? yield* readOffsets(client, sorted, { offset: { timestamp: target.timestampMs } }, PAGED)
+        : undefined
+    return sorted.map((place, at) => {
+      const log = logs[at]!
+      const wanted = wantedOffset(target, log, place, byTime?.[at]?.offset)
+      // A record that was found by its time may be newer than the end that was read before it.
+      return { ...place, offset: byTime ? wanted : Math.min(log.end, Math.max(log.start, wanted)) }
+    })
   })

@@ -53,6 +53,7 @@ export type Bound = Offsets<{ offset: Query }>
 
 /** The `partitionsMax` of a caller that may ask about all partitions of a cluster. */
 export const PARTITIONS_PER_REQUEST = 500
+export const PAGED: LeaderOptions = { partitionsMax: PARTITIONS_PER_REQUEST }
 
 /** Before Kafka 2.4, a partition's metadata has an outdated epoch during a reassignment, which its leader rejects. */
 const RELIABLE_EPOCHS_VERSION = 9

@@ -8,10 +8,13 @@ import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_De
 import { DescribePermissionApi } from "@chronik-effect/core/protocol/private/DescribePermission.ts"
 import { CLUSTER_NAME, Operation, operationBits, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { lackOf, type Need } from "@chronik-effect/core/security/Denial.ts"
+import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import { type ClientError, deniedTypeOf } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { merging } from "./MergedRequests.ts"
+import { MERGED_MAX } from "./MergeRules.ts"
 
 /** The operations that the client may do on a resource, as bits. It learns them only with the permission Describe. */
 type Granted = number | "hidden" | "unknown"
@@ -104,6 +107,18 @@ export const lacksAt = (connection: Connection, need: Need): Effect.Effect<boole
 /** Like `lacksAt`, at any node. */
 export const isKnownToLack = (client: KafkaClient, need: Need): Effect.Effect<boolean, ClientError> =>
   client.at(toAny(), (connection) => lacksAt(connection, need))
+
+/** Like `isKnownToLack`, for many needs. Returns those that the client lacks. */
+export const lackedAmong = (
+  client: KafkaClient,
+  needs: ReadonlyArray<Need>
+): Effect.Effect<ReadonlyArray<Need>, ClientError> =>
+  Effect.map(
+    Effect.forEach(chunksOf(needs, MERGED_MAX), (page) =>
+      merging(Effect.filter(page, (need) => isKnownToLack(client, need), { concurrency: "unbounded" }))
+    ),
+    (pages) => pages.flat()
+  )
 
 /**
  * Runs an optional call, or returns `fallback` if the client lacks the permission. The audit log gets no denial, except

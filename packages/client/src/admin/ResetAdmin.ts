@@ -1,6 +1,7 @@
 /** Resets a partition that has no intact replica. Only chronik-effect supports this request. */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toBroker, toController } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { ResetPartitionApi } from "@chronik-effect/core/protocol/private/ResetPartition.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
@@ -36,8 +37,8 @@ export const resetPartition = Effect.fnUntraced(function* (
     const restartOffset = response.restartOffset < 0 ? undefined : response.restartOffset
     return { accepted: errorCode === ErrorCode.NONE, message, isRepair, restartOffset }
   })
-  const { topics, brokers } = yield* client.atAny(() => client.metadata([topic]))
+  const { topics, brokers } = yield* client.retry(() => client.metadata([topic]))
   const found = topics[0]?.partitions.find(({ partitionIndex }) => partitionIndex === partition)
   const hasOnlyReplica = found?.replicaNodes.length === 1 && brokers.some(({ nodeId }) => nodeId === found.leaderId)
-  return yield* hasOnlyReplica ? client.atBroker(found.leaderId, ask) : client.atController(ask)
+  return yield* hasOnlyReplica ? client.at(toBroker(found.leaderId), ask) : client.at(toController(), ask)
 })

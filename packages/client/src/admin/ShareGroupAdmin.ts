@@ -1,13 +1,19 @@
-/** Client calls that describe share groups (KIP-932), and read, set and delete their start offsets. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ShareGroupDescribeApi } from "@chronik-effect/core/protocol/messages/77_ShareGroupDescribe.ts"
-import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
+import {
+  ShareGroupDescribeApi,
+  type ShareGroupDescribeResponse
+} from "@chronik-effect/core/protocol/messages/77_ShareGroupDescribe.ts"
+import {
+  DescribeShareGroupOffsetsApi,
+  type DescribeShareGroupOffsetsResponse
+} from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
 import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { DeleteShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/92_DeleteShareGroupOffsets.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { type ByGroup, resultOf, rowsOf } from "./GroupRouting.ts"
 
 export interface StartOffset {
   readonly topic: string
@@ -28,40 +34,73 @@ interface Outcome {
   readonly errorMessage: string | null
 }
 
-const checked = <A extends Outcome>(what: string, outcome: A | undefined): Effect.Effect<A, ClientError> =>
-  outcome?.errorCode === ErrorCode.NONE
-    ? Effect.succeed(outcome)
-    : Effect.fail(brokerError(outcome?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, what, outcome?.errorMessage))
+const errorOf = (what: string, outcome: Outcome | undefined): ClientError =>
+  brokerError(outcome?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, what, outcome?.errorMessage)
 
-/** Asks the group's coordinator. Returns "unsupported" if the cluster has no share groups, or has disabled them. */
-export const lookUpShareGroup = Effect.fnUntraced(function* (connection: Connection, groupId: string) {
-  if (typeof connection.versionOf(ShareGroupDescribeApi) !== "number") return "unsupported" as const
-  const [group] = (yield* connection.request(ShareGroupDescribeApi, { groupIds: [groupId] })).groups
-  if (group?.errorCode === ErrorCode.UNSUPPORTED_VERSION) return "unsupported" as const
-  if (group?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return "missing" as const
-  return yield* checked(`Group ${groupId}`, group)
+const checked = <A extends Outcome>(what: string, outcome: A | undefined): Effect.Effect<A, ClientError> =>
+  outcome?.errorCode === ErrorCode.NONE ? Effect.succeed(outcome) : Effect.fail(errorOf(what, outcome))
+
+/** "unsupported" means that the cluster has no share groups, or has disabled them. */
+type ShareLookup = ShareGroupDescribeResponse["groups"][number] | "unsupported" | "missing"
+
+/** Asks the coordinator of the groups. */
+export const lookUpShareGroups = Effect.fnUntraced(function* (
+  connection: Connection,
+  groupIds: ReadonlyArray<string>
+): Effect.fn.Return<ByGroup<ShareLookup>, ClientError> {
+  if (groupIds.length === 0 || typeof connection.versionOf(ShareGroupDescribeApi) !== "number")
+    return new Map(groupIds.map((id) => [id, "unsupported"]))
+  const { groups } = yield* connection.request(ShareGroupDescribeApi, { groupIds })
+  const rowOf = rowsOf(groupIds, groups, ({ groupId }) => groupId)
+  const lookupOf = (id: string): ShareLookup | ClientError => {
+    const group = rowOf(id)
+    if (group?.errorCode === ErrorCode.UNSUPPORTED_VERSION) return "unsupported"
+    if (group?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return "missing"
+    return group?.errorCode === ErrorCode.NONE ? group : errorOf(`Group ${id}`, group)
+  }
+  return new Map(groupIds.map((id) => [id, lookupOf(id)]))
 })
 
-/** Returns the group's start offsets. A partition has none until its first fetch or reset. */
+export const lookUpShareGroup = (connection: Connection, groupId: string): Effect.Effect<ShareLookup, ClientError> =>
+  Effect.flatMap(lookUpShareGroups(connection, [groupId]), resultOf(groupId))
+
+function startOffsetsIn(
+  groupId: string,
+  group: DescribeShareGroupOffsetsResponse["groups"][number] | undefined
+): ReadonlyArray<ShareOffset> | ClientError {
+  if (group?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return []
+  if (group?.errorCode !== ErrorCode.NONE) return errorOf(`Group ${groupId}`, group)
+  const offsets: Array<ShareOffset> = []
+  for (const { topicName: topic, partitions } of group.topics) {
+    for (const one of partitions) {
+      const { partitionIndex: partition, startOffset: offset, lag, deleted } = one
+      if (one.errorCode !== ErrorCode.NONE) return errorOf(`Fetching the start offset of ${topic}-${partition}`, one)
+      if (offset >= 0) offsets.push({ topic, partition, offset, lag: lag < 0 ? undefined : lag, deleted })
+    }
+  }
+  return offsets
+}
+
+/** Returns the start offsets of some groups of one coordinator. A partition has none until its first fetch or reset. */
+export const shareOffsetsAt = Effect.fnUntraced(function* (
+  connection: Connection,
+  groupIds: ReadonlyArray<string>
+): Effect.fn.Return<ByGroup<ReadonlyArray<ShareOffset>>, ClientError> {
+  const version = connection.versionOf(DescribeShareGroupOffsetsApi)
+  if (typeof version !== "number") return new Map(groupIds.map((id) => [id, version]))
+  if (groupIds.length === 0) return new Map()
+  const request = { groups: groupIds.map((groupId) => ({ groupId, topics: null })) }
+  const { groups } = yield* connection.requestIn(DescribeShareGroupOffsetsApi, version, request)
+  const rowOf = rowsOf(groupIds, groups, ({ groupId }) => groupId)
+  return new Map(groupIds.map((id) => [id, startOffsetsIn(id, rowOf(id))]))
+})
+
 export const shareOffsets = (
   client: KafkaClient,
   groupId: string
 ): Effect.Effect<ReadonlyArray<ShareOffset>, ClientError> =>
-  client.send(
-    DescribeShareGroupOffsetsApi,
-    { groups: [{ groupId, topics: null }] },
-    Effect.fnUntraced(function* (response) {
-      if (response.groups[0]?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return []
-      const offsets: Array<ShareOffset> = []
-      for (const { topicName: topic, partitions } of (yield* checked(`Group ${groupId}`, response.groups[0])).topics) {
-        for (const one of partitions) {
-          const { partitionIndex: partition, startOffset: offset, lag, deleted } = one
-          yield* checked(`Fetching the start offset of ${topic}-${partition}`, one)
-          if (offset >= 0) offsets.push({ topic, partition, offset, lag: lag < 0 ? undefined : lag, deleted })
-        }
-      }
-      return offsets
-    })
+  client.send(DescribeShareGroupOffsetsApi, { groups: [{ groupId, topics: null }] }, ({ groups }) =>
+    startOffsetsIn(groupId, groups[0])
   )
 
 /** Sets start offsets and forgets all deliveries in those partitions. The group must be empty, or not exist yet. */

@@ -4,6 +4,7 @@
 
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { CreateTopicsApi, type CreateTopicsResponse } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
@@ -13,7 +14,8 @@ import { onTopic } from "@chronik-effect/core/security/Denial.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, notRetriable } from "../connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "../connection/KafkaClient.ts"
-import { LATEST, offsetsOf } from "./LogOffsets.ts"
+import { atEveryLeader, type LeaderCall } from "../connection/Leaders.ts"
+import { LATEST, offsetsOf, PAGED } from "./LogOffsets.ts"
 
 export { EARLIEST, EARLIEST_LOCAL, LATEST } from "./LogOffsets.ts"
 
@@ -82,109 +84,103 @@ const requestTopic = (
   topic: NewTopic,
   validateOnly: boolean
 ): Effect.Effect<CreateTopicsResponse["topics"][number], ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const response = yield* connection.request(
-        CreateTopicsApi,
+  client.send(
+    CreateTopicsApi,
+    {
+      topics: [
         {
-          topics: [
-            {
-              name: topic.name,
-              numPartitions: topic.partitions ?? BROKER_DEFAULT,
-              replicationFactor: topic.replicationFactor ?? BROKER_DEFAULT,
-              assignments: (topic.assignments ?? []).map((brokerIds, partitionIndex) => ({
-                partitionIndex,
-                brokerIds
-              })),
-              configs: [...(topic.configs ?? [])].map(([name, value]) => ({ name, value }))
-            }
-          ],
-          timeoutMs: client.timeoutMs,
-          validateOnly
-        },
-        client.timeoutMs
-      )
-      const created = response.topics[0]
+          name: topic.name,
+          numPartitions: topic.partitions ?? BROKER_DEFAULT,
+          replicationFactor: topic.replicationFactor ?? BROKER_DEFAULT,
+          assignments: (topic.assignments ?? []).map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds })),
+          configs: [...(topic.configs ?? [])].map(([name, value]) => ({ name, value }))
+        }
+      ],
+      timeoutMs: client.timeoutMs,
+      validateOnly
+    },
+    ({ topics: [created] }) => {
+      if (created?.errorCode === ErrorCode.NONE) return created
       const code = created?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (created === undefined || code !== ErrorCode.NONE) {
-        return yield* brokerError(code, `Creating topic ${topic.name}`, created?.errorMessage, [
-          onTopic("CREATE", topic.name)
-        ])
-      }
-      return created
-    })
+      return brokerError(code, `Creating topic ${topic.name}`, created?.errorMessage, [onTopic("CREATE", topic.name)])
+    }
   )
 
 /** Raises the number of partitions to `count`. */
 export const addPartitions = Effect.fn("TopicAdmin.addPartitions")(
-  (client: KafkaClient, name: string, count: number, validateOnly = false): Effect.Effect<void, ClientError> =>
-    client.atController((connection) =>
-      Effect.gen(function* () {
-        const request = { topics: [{ name, count, assignments: null }], timeoutMs: client.timeoutMs, validateOnly }
-        const response = yield* connection.request(CreatePartitionsApi, request, client.timeoutMs)
-        const result = response.results[0]
-        const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-        if (code === ErrorCode.NONE) return
-        const error = brokerError(code, `Adding partitions to ${name}`, result?.errorMessage, [onTopic("ALTER", name)])
-        return yield* code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
-      })
-    )
+  (client: KafkaClient, name: string, count: number, validateOnly = false): Effect.Effect<void, ClientError> => {
+    const request = { topics: [{ name, count, assignments: null }], timeoutMs: client.timeoutMs, validateOnly }
+    return client.send(CreatePartitionsApi, request, ({ results: [result] }) => {
+      const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      if (code === ErrorCode.NONE) return undefined
+      const error = brokerError(code, `Adding partitions to ${name}`, result?.errorMessage, [onTopic("ALTER", name)])
+      return code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
+    })
+  }
 )
 
 /** With `topicId`, a broker that has topic ids spares a newer topic of the same name. */
 export const deleteTopic = Effect.fn("TopicAdmin.deleteTopic")(
-  (client: KafkaClient, name: string, topicId = ZERO_UUID): Effect.Effect<void, ClientError> =>
-    client.atController((connection) =>
-      Effect.gen(function* () {
-        const version = connection.versionOf(DeleteTopicsApi)
-        if (typeof version !== "number") return yield* version
-        const named =
-          version >= 6
-            ? { topics: [topicId === ZERO_UUID ? { name } : { name: null, topicId }] }
-            : { topicNames: [name] }
-        const request = { ...named, timeoutMs: client.timeoutMs }
-        const response = yield* connection.requestIn(DeleteTopicsApi, version, request, client.timeoutMs)
-        const deleted = response.responses[0]
-        const returned = deleted?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-        const code = returned === ErrorCode.UNKNOWN_TOPIC_ID ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : returned
-        if (code === ErrorCode.NONE) return
-        const error = brokerError(code, `Deleting topic ${name}`, deleted?.errorMessage, [onTopic("DELETE", name)])
-        // A caller that waits for a topic to appear retries UNKNOWN_TOPIC_OR_PARTITION, but for a deletion that error is
-        // final.
-        return yield* code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
-      })
-    )
+  (client: KafkaClient, name: string, topicId = ZERO_UUID): Effect.Effect<void, ClientError> => {
+    const requestIn = (version: number) => ({
+      ...(version >= 6
+        ? { topics: [topicId === ZERO_UUID ? { name } : { name: null, topicId }] }
+        : { topicNames: [name] }),
+      timeoutMs: client.timeoutMs
+    })
+    return client.send(DeleteTopicsApi, requestIn, ({ responses: [deleted] }) => {
+      const returned = deleted?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      const code = returned === ErrorCode.UNKNOWN_TOPIC_ID ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : returned
+      if (code === ErrorCode.NONE) return undefined
+      const error = brokerError(code, `Deleting topic ${name}`, deleted?.errorMessage, [onTopic("DELETE", name)])
+      // A caller that waits for a topic to appear retries UNKNOWN_TOPIC_OR_PARTITION, but for a deletion that error is
+      // final.
+      return code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
+    })
+  }
 )
 
-/** Deletes the records below `offset`, or all records if it is -1. Returns the new log start offset. */
+/**
+ * Deletes each partition's records below its offset, or all its records if that is -1. It returns the new log start
+ * offsets. `onDeleted` learns of each finished partition, also if another one fails.
+ */
+export function deleteRecordsBelow(
+  client: KafkaClient,
+  topic: string,
+  offsets: ReadonlyArray<{ readonly partition: number; readonly offset: number }>,
+  onDeleted?: (partition: number) => void
+): Effect.Effect<ReadonlyArray<number>, ClientError> {
+  const offsetOf = new Map(offsets.map(({ partition, offset }) => [partition, offset]))
+  const call: LeaderCall<number> = Effect.fnUntraced(function* (connection, led) {
+    const partitions = led.map(({ partition }) => ({ partitionIndex: partition, offset: offsetOf.get(partition)! }))
+    const request = { topics: [{ name: topic, partitions }], timeoutMs: client.timeoutMs }
+    const { topics } = yield* connection.request(DeleteRecordsApi, request, client.timeoutMs)
+    const rows = new Map(topics[0]?.partitions.map((row) => [row.partitionIndex, row]))
+    return partitions.map(({ partitionIndex: partition, offset }) => {
+      const row = rows.get(partition)
+      const what = `Deleting records of ${topic}-${partition} below ${offset}`
+      if (row?.errorCode !== ErrorCode.NONE)
+        return brokerError(row?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, what, null, [onTopic("DELETE", topic)])
+      onDeleted?.(partition)
+      return row.lowWatermark
+    })
+  })
+  const places = offsets.map(({ partition }) => ({ topic, partition }))
+  return atEveryLeader(client, places, { call, ...PAGED })
+}
+
+/** Like `deleteRecordsBelow`, for one partition. */
 export const deleteRecords = (
   client: KafkaClient,
   name: string,
   partition: number,
   offset: number
 ): Effect.Effect<number, ClientError> =>
-  client.atLeader(name, partition, (connection) =>
-    Effect.gen(function* () {
-      const topics = [{ name, partitions: [{ partitionIndex: partition, offset }] }]
-      const response = yield* connection.request(
-        DeleteRecordsApi,
-        { topics, timeoutMs: client.timeoutMs },
-        client.timeoutMs
-      )
-      const deleted = response.topics[0]?.partitions[0]
-      const code = deleted?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (deleted === undefined || code !== ErrorCode.NONE) {
-        return yield* brokerError(code, `Deleting records of ${name}-${partition} below ${offset}`, null, [
-          onTopic("DELETE", name)
-        ])
-      }
-      return deleted.lowWatermark
-    })
-  )
+  Effect.map(deleteRecordsBelow(client, name, [{ partition, offset }]), ([start]) => start!)
 
 /** Returns all topics, sorted by name. */
 export const listTopics = (client: KafkaClient): Effect.Effect<ReadonlyArray<TopicMetadata>, ClientError> =>
-  client.atAny(() =>
+  client.retry(() =>
     Effect.map(client.metadata(null), (response) =>
       [...response.topics].sort((a, b) => ((a.name ?? "") < (b.name ?? "") ? -1 : 1))
     )
@@ -196,16 +192,26 @@ export const listTopics = (client: KafkaClient): Effect.Effect<ReadonlyArray<Top
  */
 export const findTopic = (client: KafkaClient, name: string): Effect.Effect<TopicMetadata, ClientError> =>
   Effect.andThen(
-    client.atAny(() => client.metadata([name])),
+    client.retry(() => client.metadata([name])),
     client.placement(name)
   )
+
+/** Like `findTopic`, with one request for all names. */
+export const findTopics = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  names: ReadonlyArray<string>
+): Effect.fn.Return<ReadonlyMap<string, TopicMetadata>, ClientError> {
+  if (names.length > 0) yield* client.retry(() => client.metadata([...new Set(names)]))
+  const found = yield* Effect.forEach(names, (name) => client.placement(name))
+  return new Map(names.map((name, at) => [name, found[at]!]))
+})
 
 /** Returns all configs of a topic. */
 export const topicConfigs = (
   client: KafkaClient,
   name: string
 ): Effect.Effect<ReadonlyArray<ConfigEntry>, ClientError> =>
-  client.atAny((connection) =>
+  client.at(toAny(), (connection) =>
     Effect.gen(function* () {
       const response = yield* connection.request(DescribeConfigsApi, {
         resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configurationKeys: null }]

@@ -34,13 +34,14 @@ export const rehearse = Effect.fnUntraced(function* (
   operation: Effect.Effect<unknown, ClientError>
 ): Effect.fn.Return<ClientError | undefined, ClientError> {
   const verdict = yield* Deferred.make<ClientError | undefined>()
+  const outer = yield* RequestGate
   const gated = Effect.provideService(operation, RequestGate, (connection, api, version, value) =>
     api.changesState
       ? validate(connection, api, version, value).pipe(
           Effect.flatMap((found) => Deferred.succeed(verdict, found)),
           Effect.andThen(Effect.never)
         )
-      : undefined
+      : outer?.(connection, api, version, value)
   )
   const ended = Effect.catch(Effect.as(gated, undefined), (error) =>
     error.retriable ? Effect.fail(error) : Effect.succeed(error)

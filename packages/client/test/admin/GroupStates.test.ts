@@ -108,9 +108,21 @@ describe("with a coordinator that tells the states", () => {
     expect([[...result.values()].flat().length, seconds]).toEqual([1, 2])
   })
 
+  it("asks again for the groups that a response leaves out, as that of a node of 0.2.0 does", () => {
+    const item = (groupId: string) => ({ groupId, json: JSON.stringify({ ...at(groupId.length), state: stuck }) })
+    const coordinator = on(DescribeGroupStatesApi, ({ groupId, moreGroupIds }) => {
+      const more = groupId === "g" ? moreGroupIds.slice(0, 1) : []
+      return { items: [groupId!, ...more].map(item), moreGroups: more.map((one) => ({ groupId: one })) }
+    })
+    const ids = ["g", "gg", "ggg", "gggg"]
+    const played = play([coordinator], (client) => statesOfGroups(client, ids))
+    expect(ids.map((id) => played.result.get(id))).toMatchObject(ids.map((id) => [at(id.length)]))
+    expect(requestsOf(played, DescribeGroupStatesApi).map(({ groupId }) => groupId)).toEqual(["g", "ggg", "gggg"])
+  })
+
   it("gets the states of a group although an earlier group's coordinator is silent", () => {
-    const finding = on(FindCoordinatorApi, ({ coordinatorKeys: [key] }) => ({
-      coordinators: [{ key: key!, ...BROKERS[key === "g" ? 0 : 1]! }]
+    const finding = on(FindCoordinatorApi, ({ coordinatorKeys }) => ({
+      coordinators: coordinatorKeys.map((key) => ({ key, ...BROKERS[key === "g" ? 0 : 1]! }))
     }))
     const coordinator = on(DescribeGroupStatesApi, (_, node) =>
       node === 1 ? itemsOf({ ...at(0), state: stuck }) : "silent"

@@ -1,9 +1,11 @@
 /** Runs reviewed steps in their order, and succeeds only when the cluster shows their result. */
+
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
+import { changeTogether } from "../engine/Together.ts"
 import { differenceOf, isOwnPassword, rankOf } from "./Difference.ts"
-import { AT_ONCE, lacksAuthorizer, observe, type Target } from "./Observe.ts"
+import { lacksAuthorizer, observe, type Target } from "./Observe.ts"
 import type { Planned } from "./Plans.ts"
 import { type Remark, rejectionRemark } from "./Reasons.ts"
 import { remarkLines, remarksJson, stepText } from "./Report.ts"
@@ -78,11 +80,8 @@ export function perform(
     const remarks = rejections.map(({ step, error }) => rejectionRemark(step.line, error))
     if (remarks.length > 0) return yield* Effect.fail(unfinished(remarks))
     const deletions = new Set<Step>(ofKind(some, "deleteTopic", "deleteUser"))
-    yield* Effect.forEach(
-      plans.filter((one) => one.steps.some((step) => deletions.has(step))),
-      (one) => one.perform,
-      AT_ONCE
-    )
+    const deleting = plans.filter((one) => one.steps.some((step) => deletions.has(step)))
+    for (const result of yield* changeTogether(deleting.map((one) => one.perform))) yield* Effect.fromResult(result)
   })
   return Effect.gen(function* () {
     const others = steps.filter((step) => !isOwnPassword(step, caller))

@@ -1,4 +1,5 @@
 /** Makes the same plans for the steps as the commands and the console do, and finds the steps that delete something. */
+
 import { viewOf } from "@chronik-effect/client/admin/AclAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -8,9 +9,9 @@ import { checkPlan, prepare } from "../engine/Engine.ts"
 import { failedChecks } from "../engine/Lists.ts"
 import type { Kind, Plan } from "../engine/Plan.ts"
 import { withOneSurvey } from "../engine/Readers.ts"
+import { readTogether } from "../engine/Together.ts"
 import { KINDS } from "../kinds/Kinds.ts"
 import { loginCheck } from "../kinds/Logins.ts"
-import { AT_ONCE } from "./Observe.ts"
 import type { Remark } from "./Reasons.ts"
 import { stepText } from "./Report.ts"
 import { type Declared, ofKind, prunes, type Step } from "./State.ts"
@@ -110,5 +111,5 @@ export function plansOf(
   const deleted = ofKind(steps, "deleteAcl")
   const deleteAcls = expecting(KINDS.deleteAcls, ({ acls }) => ({ acls: acls && [...acls, ...added] }))
   if (deleted.length > 0) plan(deleted, deleteAcls, { call: "deleteAcls", acls: deleted.map(({ acl }) => viewOf(acl)) })
-  return withOneSurvey(client, Effect.all(plans, AT_ONCE))
+  return withOneSurvey(client, readTogether(plans))
 }

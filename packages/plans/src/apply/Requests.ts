@@ -1,4 +1,5 @@
 /** Sends steps to the cluster, many per request, or only lets the broker validate them. */
+
 import { deleteAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
 import { RESOURCE_TYPES } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import type { CreatedTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
@@ -8,6 +9,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toController } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
@@ -172,7 +174,8 @@ export const send = Effect.fnUntraced(function* (
     const widest = all.reduce((most, step) => Math.max(most, newPartitions(step)), 1)
     for (const batch of chunksOf(all, Math.min(sizeMax, Math.ceil(PARTITIONS_PER_REQUEST / widest)))) {
       const pending = new Set(batch)
-      yield* client.atController(
+      yield* client.at(
+        toController(),
         Effect.fnUntraced(function* (connection) {
           const sent = [...pending]
           const outcomes = yield* request(connection, sent, { timeoutMs: client.timeoutMs, validateOnly })

@@ -6,6 +6,7 @@
 
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { RequestGate } from "@chronik-effect/client/connection/Connection.ts"
 import { rehearse } from "@chronik-effect/client/connection/Rehearsal.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
@@ -22,7 +23,7 @@ import { distinct, isWarning, type Kind, type Look, type Plan, verdictOf } from 
 import { GroupsMax } from "./Readers.ts"
 import { rejectionFindings } from "./Rejections.ts"
 
-const LOOK_MS = 4_000
+export const LOOK_MS = 4_000
 const ALL_LOOKS_MS = 8_000
 const GLANCE_MS = 2_000
 const GLANCE_GROUPS = 1_000
@@ -49,6 +50,8 @@ export interface Prepared<Result = unknown, E = ClientError, C = Plan["change"],
   readonly plan: Plan<C>
   /** The observation on which the plan rests. */
   readonly seen: Seen
+  /** Observes again, and fails if the plan is stale. */
+  readonly check: Effect.Effect<void, E | ClientError>
   /** Observes again, and makes the change unless the plan is stale. */
   readonly apply: Effect.Effect<Result, E | ClientError>
   /** Makes the change without a second observation, for a caller that has not waited since the plan was made. */
@@ -89,7 +92,9 @@ export const observeAndDecide = Effect.fnUntraced(function* <C, Seen, Result, Ta
   endMs = Number.POSITIVE_INFINITY
   // Only the kinds that work on a Kafka client have a rehearsal.
   const operation = rehearsed && (kind.perform(target, rehearsed) as Effect.Effect<unknown, ClientError>)
-  const rejection = operation ? yield* look({ _tag: "acceptance" }, rehearse(operation)) : undefined
+  // Unlike the other looks, a rehearsal does not ask for its permissions first.
+  const rehearsal = operation && Effect.provideService(rehearse(operation), RequestGate, yield* RequestGate)
+  const rejection = rehearsal ? yield* look({ _tag: "acceptance" }, rehearsal) : undefined
   const rejections = rejection ? rejectionFindings(rejection, warnings) : []
   unknowns.sort((a, b) => (a.message < b.message ? -1 : 1))
   return { ...decision, seen, findings: distinct([...warnings, ...doubts, ...rejections, ...unknowns]) }
@@ -139,6 +144,7 @@ export const prepare = Effect.fn("Plan.prepare")(function* <C, Seen, Result, Tar
     Object.entries(facts).flatMap(([fact, value]) => (value === undefined ? [] : [[fact, value] as const]))
   )
   const perform = yield* Effect.cached(Effect.suspend(() => kind.perform(target, change)))
+  const check = checkPlan(kind, target, { change, basis })
   return {
     plan: {
       id: makeUuid(runtime.randomBytes(16)),
@@ -150,7 +156,8 @@ export const prepare = Effect.fn("Plan.prepare")(function* <C, Seen, Result, Tar
       basis
     },
     seen,
-    apply: Effect.andThen(checkPlan(kind, target, { change, basis }), perform),
+    check,
+    apply: Effect.andThen(check, perform),
     perform
   }
 })

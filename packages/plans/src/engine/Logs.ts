@@ -2,7 +2,7 @@
 
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import type { TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { END, PARTITIONS_PER_REQUEST, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { END, PAGED, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { brokerError, ClientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
 import {
   ConnectionPurpose,
@@ -14,7 +14,6 @@ import { onTopic } from "@chronik-effect/core/security/Denial.ts"
 import * as Effect from "effect/Effect"
 import { type Look, sumOf } from "./Plan.ts"
 
-const BATCHED = { partitionsMax: PARTITIONS_PER_REQUEST }
 /** A broker of Apache Kafka can learn of a new topic this much later than the client that created it. */
 const METADATA_LAG_MS = 250
 const MISSING = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -65,19 +64,19 @@ export function requirePartitions(
   return Effect.fail(new ClientError({ kind: "broker", code: MISSING, retriable: false, message }))
 }
 
-/** Like `listOffset`, for each of the places in order. */
+/** Returns the offset of a timestamp in each of the places, in order. */
 export const offsetsAt = (
   client: KafkaClient,
   places: ReadonlyArray<TopicPartition>,
   timestamp: number
 ): Effect.Effect<ReadonlyArray<number>, ClientError> =>
-  Effect.map(readOffsets(client, places, { offset: { timestamp } }, BATCHED), (all) => all.map(({ offset }) => offset))
+  Effect.map(readOffsets(client, places, { offset: { timestamp } }, PAGED), (all) => all.map(({ offset }) => offset))
 
 export const logsOf = (
   client: KafkaClient,
   places: ReadonlyArray<TopicPartition>
 ): Effect.Effect<ReadonlyArray<Span>, ClientError> =>
-  Effect.map(readOffsets(client, places, { start: START, end: END }, BATCHED), (logs) =>
+  Effect.map(readOffsets(client, places, { start: START, end: END }, PAGED), (logs) =>
     places.map(({ topic, partition }, at) => ({ topic, partition, start: logs[at]!.start, end: logs[at]!.end }))
   ).pipe(apart)
 

@@ -1,25 +1,15 @@
 /** Finds the groups that read a topic, and the records that a deletion would take from them. */
 
-import { missingLeader } from "@chronik-effect/client/admin/Coordinators.ts"
-import {
-  askCoordinators,
-  BY_NAME_MAX,
-  type CoordinatorGroups,
-  type GroupListing,
-  lookUpGroup,
-  MANY_GROUPS_FROM,
-  type TopicPartition
-} from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { coordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
+import { askCoordinators } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { type GroupFacts, liveFirst, readGroups } from "@chronik-effect/client/admin/GroupReader.ts"
 import { seesWhole } from "@chronik-effect/client/admin/Visibility.ts"
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { isError } from "@chronik-effect/client/connection/Leaders.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
-import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
-import { chunksOf } from "effect/Array"
+import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
@@ -29,10 +19,6 @@ import { countOf, type Span } from "./Logs.ts"
 import { type Look, listed, warningsFrom } from "./Plan.ts"
 import { upTo } from "./Wording.ts"
 
-const GROUPS_PER_REQUEST = 128
-const BATCHES_AT_ONCE = { concurrency: 3 }
-const GROUPS_AT_ONCE = { concurrency: 16 }
-
 export interface Reader {
   readonly group: string
   readonly isShare: boolean
@@ -41,8 +27,6 @@ export interface Reader {
   /** The group's offsets in the topic, by partition. */
   readonly offsets: ReadonlyMap<number, number>
 }
-
-type Offsets = ReadonlyArray<TopicPartition & { readonly offset: number }>
 
 /** `run` fills `readers` by topic. If it fails or is interrupted, the readers that it has found remain. */
 interface Survey {
@@ -59,103 +43,33 @@ export const GroupsMax: Context.Reference<number> = Context.Reference("chronik/c
   defaultValue: () => Number.POSITIVE_INFINITY
 })
 
-/** Splits each broker's groups into batches of those with members and of those without. */
-const batchesOf = (parts: ReadonlyArray<CoordinatorGroups>, wants: (groupId: string) => boolean) =>
-  parts.flatMap(({ connection, groups }) => {
-    const wanted = groups.filter(({ groupId }) => wants(groupId))
-    return [...Map.groupBy(wanted, ({ groupState }) => groupState === "Empty")].flatMap(([isEmpty, alike]) =>
-      chunksOf(alike, GROUPS_PER_REQUEST).map((batch) => ({ connection, isEmpty, batch }))
-    )
-  })
-
-/** Omits the groups that need a request of their own, which follows a new coordinator or reports the error. */
-const offsetsOfMany = Effect.fnUntraced(function* (
-  connection: Connection,
-  batch: ReadonlyArray<GroupListing>,
-  wants: (topic: string) => boolean
-): Effect.fn.Return<ReadonlyMap<string, Offsets>> {
-  const found = new Map<string, Offsets>()
-  const version = connection.versionOf(OffsetFetchApi)
-  const groups = batch.flatMap(({ groupId, groupType }) => (groupType === "share" ? [] : { groupId, topics: null }))
-  if (typeof version !== "number" || version < MANY_GROUPS_FROM || groups.length === 0) return found
-  const request = { groups, omitsMetadata: true }
-  const result = yield* Effect.result(connection.requestIn(OffsetFetchApi, Math.min(version, BY_NAME_MAX), request))
-  for (const group of result._tag === "Success" ? result.success.groups : []) {
-    const rows = group.topics
-      .filter(({ name }) => wants(name))
-      .flatMap(({ name: topic, partitions }) =>
-        partitions.map(({ partitionIndex: partition, committedOffset: offset, errorCode }) => ({
-          topic,
-          partition,
-          offset,
-          errorCode
-        }))
-      )
-    if ([group, ...rows].every(({ errorCode }) => errorCode === ErrorCode.NONE))
-      found.set(
-        group.groupId,
-        rows.filter(({ offset }) => offset >= 0)
-      )
-  }
-  return found
-})
-
-/** Returns one read for each batch of these consumer groups. It gives the offsets of all groups of its batch. */
-export const offsetReads = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  groupIds: ReadonlySet<string>
-): Effect.fn.Return<ReadonlyArray<Effect.Effect<Offsets, ClientError>>, ClientError> {
-  const batches = batchesOf(yield* askCoordinators(client, { onlyDescribable: true }), (id) => groupIds.has(id))
-  const readEach = (ids: Iterable<string>, known?: ReadonlyMap<string, Offsets>) => {
-    const read = (groupId: string): Effect.Effect<Offsets, ClientError> =>
-      known?.has(groupId) ? Effect.succeed(known.get(groupId)!) : storedOffsets(client, { groupId, isShare: false })
-    return Effect.map(Effect.forEach(ids, read, GROUPS_AT_ONCE), (all) => all.flat())
-  }
-  const idsOf = ({ batch }: (typeof batches)[number]): Array<string> => batch.map(({ groupId }) => groupId)
-  const reads = batches.map((one) =>
-    Effect.flatMap(
-      offsetsOfMany(one.connection, one.batch, () => true),
-      (known) => readEach(idsOf(one), known)
-    )
-  )
-  // No broker lists a group whose coordinator is down.
-  return [...reads, readEach(groupIds.difference(new Set(batches.flatMap(idsOf))))]
-})
-
-/** The groups with members come first, so that old groups cannot use up the time. */
 function surveyOf(client: KafkaClient, wants: (topic: string) => boolean): Survey {
   const readers = new Map<string, Array<Reader>>()
-  const add = Effect.fnUntraced(function* ({ groupId, groupType, groupState }: GroupListing, known?: Offsets) {
-    yield* pace
-    const isShare = groupType === "share"
-    const stored = Map.groupBy(known ?? (yield* storedOffsets(client, { groupId, isShare })), ({ topic }) => topic)
-    const { subscribed = [], members = [] } =
-      (groupState === "Empty" ? undefined : yield* lookUpGroup(client, groupId)) ?? {}
+  const add = ({ group: { groupId: group, type, subscribed, members }, offsets: all }: GroupFacts): void => {
+    const stored = Map.groupBy(all, ({ topic }) => topic)
     const active = new Set([...subscribed, ...members.flatMap((one) => one.assignment.map(({ topic }) => topic))])
     for (const topic of new Set([...active, ...stored.keys()].filter(wants))) {
       const offsets = new Map(stored.get(topic)?.map((one) => [one.partition, one.offset]))
-      readers.getOrInsert(topic, []).push({ group: groupId, isShare, isActive: active.has(topic), offsets })
+      readers.getOrInsert(topic, []).push({ group, isShare: type === "share", isActive: active.has(topic), offsets })
     }
-  })
+  }
   const run = Effect.gen(function* () {
-    let left = yield* GroupsMax
-    if (left === 0) return
+    const groupsMax = yield* GroupsMax
+    if (groupsMax === 0) return
     const parts = yield* askCoordinators(client, { onlyDescribable: true })
-    const batches = batchesOf(parts, () => true).sort((a, b) => Number(a.isEmpty) - Number(b.isEmpty))
-    let failure = missingLeader("groups", parts)
-    const note = (error: ClientError) =>
-      Effect.sync(() => {
-        if (error.code !== ErrorCode.GROUP_ID_NOT_FOUND) failure ??= error
+    const groups = liveFirst(parts.flatMap((part) => part.groups)).slice(0, groupsMax)
+    let failure: ClientError | undefined
+    yield* readGroups(client, groups, (page) =>
+      forEachInSlices(page.values(), (facts) => {
+        if (!isError(facts)) add(facts)
+        else if (facts.code !== ErrorCode.GROUP_ID_NOT_FOUND) failure ??= facts
       })
-    const check = Effect.fnUntraced(function* ({ connection, isEmpty, batch }: (typeof batches)[number]) {
-      if (left <= 0) return
-      left -= batch.length
-      yield* pace
-      const known = yield* offsetsOfMany(connection, batch, wants)
-      const open = batch.filter(({ groupId }) => !isEmpty || known.get(groupId)?.length !== 0)
-      yield* Effect.forEach(open, (one) => Effect.catch(add(one, known.get(one.groupId)), note), GROUPS_AT_ONCE)
-    })
-    yield* Effect.forEach(batches, check, BATCHES_AT_ONCE)
+    )
+    const [doubt] = yield* coordinatorFindings(client, "groups", { parts })
+    if (doubt !== undefined) {
+      const detail = `a partition of ${doubt.reason.topic} has no leader`
+      return yield* brokerError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "Listing groups", detail)
+    }
     if (failure !== undefined) return yield* Effect.fail(failure)
     if (!(yield* seesWhole(client, "groups"))) return yield* Effect.fail(filteredList("groups"))
   })

@@ -3,7 +3,7 @@ import { isForbidden } from "@chronik-effect/client/admin/Permitted.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
-import { type Failure, withoutGrant } from "./Checks.ts"
+import { type Check, type Failure, withoutGrant } from "./Checks.ts"
 
 type RejectionReason =
   | { readonly _tag: "change-rejected"; readonly error: Failure }
@@ -19,6 +19,12 @@ const EXPLAINED: ReadonlyArray<string> = ["deletion-forbidden", "active-members"
 
 export const isRejection = ({ reason }: Finding): boolean =>
   reason._tag === "change-rejected" || EXPLAINED.includes(reason._tag)
+
+/** Whether a finding says that the broker will reject the change, or that this could not be checked. */
+export const mayFail = (finding: Finding): boolean =>
+  isRejection(finding) ||
+  finding.reason._tag === "not-permitted" ||
+  (finding.reason.check as Check | undefined)?._tag === "acceptance"
 
 export const changeRejected = (message: string): Finding =>
   findingOf("warning", SENTENCES, { _tag: "change-rejected", error: { message } })

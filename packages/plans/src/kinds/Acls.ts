@@ -15,7 +15,7 @@ import { type AccessSettings, decideAcls, type SeenAccess } from "./AclEffects.t
 const RESOURCES_ASKED_MAX = 10
 
 const settingsOf = Effect.fnUntraced(function* (client: KafkaClient): Effect.fn.Return<AccessSettings, ClientError> {
-  const { brokers } = yield* client.atAny(() => client.metadata([]))
+  const { brokers } = yield* client.retry(() => client.metadata([]))
   const configs = yield* describeConfigs(client, { kind: "broker", name: String(brokers[0]?.nodeId ?? 0) })
   const read = <A>(name: string, parse: (text: string) => A): A | undefined => {
     const found = configs.find((config) => config.name === name)

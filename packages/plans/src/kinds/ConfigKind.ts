@@ -19,6 +19,7 @@ import { sizeFindings, withinSizeLimit } from "@chronik-effect/core/config/SizeL
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { quorumOf } from "@chronik-effect/core/replication/CommitQuorum.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
@@ -113,7 +114,7 @@ const lookAtValues = Effect.fnUntraced(function* (
   const isForAll = change.kind === "broker" && change.name === ""
   const described = yield* look(
     { _tag: "configs", kind: change.kind, name: change.name },
-    isForAll ? ofBroker : ConfigAdmin.describeConfigs(client, change)
+    isForAll ? ofBroker : ConfigAdmin.describeConfigs(client, change, { omitsDocumentation: true })
   )
   if (described === undefined) return unknownTransition(edits)
   if (change.kind === "broker") return brokerTransition(described, isForAll, edits)
@@ -154,7 +155,7 @@ const heirsOf = Effect.fnUntraced(function* (
       resourceName: name ?? "",
       configurationKeys
     }))
-    const { results } = yield* client.atAny((connection) => connection.request(DescribeConfigsApi, { resources }))
+    const { results } = yield* client.at(toAny(), (connection) => connection.request(DescribeConfigsApi, { resources }))
     for (const { resourceName: topic, errorCode, configs } of results) {
       const own = new Map(
         configs.filter((one) => one.configSource === ConfigSource.TOPIC).map((one) => [one.name, one.value])

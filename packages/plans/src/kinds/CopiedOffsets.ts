@@ -2,7 +2,7 @@
 
 import { describeGroup, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
-import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { findTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { withoutRetryTopics } from "@chronik-effect/client/jobs/GroupTopics.ts"
@@ -29,8 +29,13 @@ export const copiedOffsets = Effect.fnUntraced(function* (
   const stored = yield* storedOffsets(client, { groupId: group, isShare })
   const own = withoutRetryTopics(group, [...new Set(stored.map(({ topic }) => topic))])
   const wanted = new Map<string, TopicPartition>()
-  for (const { topic, partitions } of topics ?? own.map((topic) => ({ topic, partitions: undefined }))) {
-    const found = yield* findTopic(client, topic)
+  const scopes = topics ?? own.map((topic) => ({ topic, partitions: undefined }))
+  const metadata = yield* findTopics(
+    client,
+    scopes.map(({ topic }) => topic)
+  )
+  for (const { topic, partitions } of scopes) {
+    const found = metadata.get(topic)!
     if (partitions !== undefined) yield* requirePartitions(found, partitions)
     for (const partition of partitions ?? found.partitions.map(({ partitionIndex }) => partitionIndex))
       wanted.set(keyOf({ topic, partition }), { topic, partition })

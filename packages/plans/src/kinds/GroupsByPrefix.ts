@@ -7,18 +7,22 @@
  */
 
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { logsOfPlaces, progressIn } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { type GroupFacts, lagsIn, readGroups } from "@chronik-effect/client/admin/GroupReader.ts"
+import type { ByGroup } from "@chronik-effect/client/admin/GroupRouting.ts"
+import { lackedAmong } from "@chronik-effect/client/admin/Permitted.ts"
+import { denialFor } from "@chronik-effect/client/admin/QuietCalls.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { isError } from "@chronik-effect/client/connection/Leaders.ts"
 import { mayHaveRetryTopic } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { deleteGroupAndRetries } from "@chronik-effect/client/letters/GroupDeletion.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
+import { onGroup } from "@chronik-effect/core/security/Denial.ts"
 import * as Effect from "effect/Effect"
 import { requireWhole } from "../engine/Lists.ts"
 import { counted, type Kind, listed, noticesFrom, type PlanEffect, present, warningsFrom } from "../engine/Plan.ts"
-import { offsetReads } from "../engine/Readers.ts"
 import { GROUP_SENTENCES, moverReason } from "./GroupWarnings.ts"
 
 const GROUPS_PER_REQUEST = 500
@@ -75,12 +79,21 @@ const areCaughtUp = Effect.fnUntraced(function* (
   groups: Seen["idle"]
 ): Effect.fn.Return<boolean, ClientError> {
   if (groups.length > CHECKED_GROUPS_MAX || groups.some(isShare)) return false
-  for (const read of yield* offsetReads(client, new Set(groups.map(({ groupId }) => groupId)))) {
-    const places = yield* read
-    const { positions, hasHiddenTopics } = progressIn(yield* logsOfPlaces(client, places, () => true), places, false)
-    if (hasHiddenTopics || positions.some(({ lag }) => lag !== 0)) return false
-  }
-  return true
+  const lacked = yield* lackedAmong(
+    client,
+    groups.map(({ groupId }) => onGroup("DESCRIBE", groupId))
+  )
+  if (lacked[0] !== undefined) return yield* denialFor(client, lacked[0])
+  const check = Effect.fnUntraced(function* (page: ByGroup<GroupFacts>) {
+    for (const found of (yield* lagsIn(client, page)).values()) {
+      if (isError(found)) return yield* found
+      const { positions, hasHiddenTopics } = found.progress
+      if (hasHiddenTopics || positions.some(({ lag }) => lag !== 0)) return yield* Effect.fail("behind" as const)
+    }
+  })
+  return yield* Effect.catch(Effect.as(readGroups(client, groups, check), true), (error) =>
+    error === "behind" ? Effect.succeed(false) : Effect.fail(error)
+  )
 })
 
 function count(deletions: Deletions, group: string, error: ClientError | undefined): void {

@@ -6,6 +6,7 @@ import { brokerError, type ClientError, clientError } from "@chronik-effect/clie
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { type OtherLogin, staticPasswordIn } from "@chronik-effect/core/security/Credentials.ts"
 import { loginFindings } from "@chronik-effect/core/security/LoginReasons.ts"
 import { samePrincipal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
@@ -146,7 +147,7 @@ export const expireDelegationToken: Kind<
 > = {
   observe: (client, { tokenId }) =>
     Effect.map(
-      client.atAny((connection) => TokenAdmin.findToken(connection, tokenId)),
+      client.at(toAny(), (connection) => TokenAdmin.findToken(connection, tokenId)),
       (token) => ({ owner: `${token.principalType}:${token.principalName}`, expiresAtMs: token.expiryTimestamp })
     ),
   decide: ({ owner, expiresAtMs }, change) => {

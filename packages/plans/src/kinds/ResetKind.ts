@@ -8,7 +8,7 @@ import {
   resolveGroup,
   storeOffsets
 } from "@chronik-effect/client/admin/GroupPositions.ts"
-import { findTopic, timestampOf } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { findTopics, timestampOf } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { skipRecords } from "@chronik-effect/client/consume/SkipRecords.ts"
@@ -90,8 +90,12 @@ export const movesOf = Effect.fnUntraced(function* (
         ([name, all]) => ({ name, partitions: all.map(({ partition }) => partition) })
       )
     : (topics ?? []).map(({ topic: name, partitions = [] }) => ({ name, partitions }))
-  for (const { name, partitions } of scopes)
-    if (partitions.length > 0) yield* requirePartitions(yield* findTopic(client, name), partitions)
+  const partial = scopes.filter(({ partitions }) => partitions.length > 0)
+  const metadata = yield* findTopics(
+    client,
+    partial.map(({ name }) => name)
+  )
+  for (const { name, partitions } of partial) yield* requirePartitions(metadata.get(name)!, partitions)
   const ref = yield* resolveGroup(client, group, share)
   const target = targetOf(source.to)
   const resets = exact?.length === 0 ? [] : yield* planReset(client, ref, scopes, target, withoutRetryTopics)

@@ -3,24 +3,30 @@
  * moves back the groups that would otherwise skip those records. A repair keeps all offsets, and moves no group.
  */
 
-import { listGroups, lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import type { StoredOffset } from "@chronik-effect/client/admin/GroupPositions.ts"
 import {
   type GroupRef,
   resolveGroup,
   storedOffsets,
   storeOffsets
 } from "@chronik-effect/client/admin/GroupPositions.ts"
-import { quietly } from "@chronik-effect/client/admin/QuietCalls.ts"
+import { type GroupFacts, type ListedGroup, readGroups } from "@chronik-effect/client/admin/GroupReader.ts"
+import { lackedAmong } from "@chronik-effect/client/admin/Permitted.ts"
+import { denialFor } from "@chronik-effect/client/admin/QuietCalls.ts"
 import * as ResetAdmin from "@chronik-effect/client/admin/ResetAdmin.ts"
-import { EARLIEST, findTopic, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST, findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { isError } from "@chronik-effect/client/connection/Leaders.ts"
 import { type Finding, messagesOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { onGroup } from "@chronik-effect/core/security/Denial.ts"
 import { command, nameOr } from "@chronik-effect/core/text/Command.ts"
+import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import * as Effect from "effect/Effect"
 import type { Failure } from "../engine/Checks.ts"
 import { requireWhole } from "../engine/Lists.ts"
+import { offsetsAt } from "../engine/Logs.ts"
 import { type ChangeOf, fingerprint, type Kind, type Look, type PlanEffect, warningsFrom } from "../engine/Plan.ts"
 
 type Reset = ChangeOf<"resetPartition">
@@ -98,31 +104,42 @@ const request = (
     outcome.accepted ? Effect.succeed(outcome) : Effect.fail(new ResetRejected(change, outcome.message))
   )
 
+const offsetIn = (all: ReadonlyArray<StoredOffset>, change: Reset): number =>
+  all.find(({ topic, partition }) => topic === change.topic && partition === change.partition)?.offset ?? -1
+
 const offsetOf = (client: KafkaClient, group: GroupRef, change: Reset): Effect.Effect<number, ClientError> =>
-  Effect.map(
-    storedOffsets(client, group),
-    (all) => all.find(({ topic, partition }) => topic === change.topic && partition === change.partition)?.offset ?? -1
-  )
+  Effect.map(storedOffsets(client, group), (all) => offsetIn(all, change))
 
 /** Finds the groups whose offset is beyond `restart`. */
 const readersOf = Effect.fnUntraced(function* (client: KafkaClient, change: Reset, restart: number, look: Look) {
-  const read = Effect.fnUntraced(function* (group: string, isShare: boolean) {
-    const offset = yield* offsetOf(client, { groupId: group, isShare }, change)
-    if (offset <= restart) return []
-    return [{ group, offset, isActive: Boolean((yield* lookUpGroup(client, group))?.members.length) }]
-  })
   const groups = yield* look({ _tag: "groups" }, listGroups(client))
   if (groups) yield* look({ _tag: "groups" }, requireWhole(client, "group-ids"))
-  const found = yield* Effect.forEach(
-    groups ?? [],
-    ({ groupId, groupType }) =>
-      look(
-        { _tag: "all-offsets" },
-        quietly(client, onGroup("DESCRIBE", groupId), read(groupId, groupType === "share"))
-      ),
-    GROUPS_AT_ONCE
-  )
-  return { readers: found.flatMap((one) => one ?? []), isComplete: groups !== undefined && !found.includes(undefined) }
+  const readers: Array<{ readonly group: string; readonly offset: number; readonly isActive: boolean }> = []
+  let failure: ClientError | undefined
+  const add = (facts: GroupFacts | ClientError): void => {
+    if (isError(facts)) failure ??= facts
+    else {
+      const offset = offsetIn(facts.offsets, change)
+      if (offset > restart)
+        readers.push({ group: facts.group.groupId, offset, isActive: facts.group.members.length > 0 })
+    }
+  }
+  const read = Effect.fnUntraced(function* (all: ReadonlyArray<ListedGroup>) {
+    const lacked = yield* lackedAmong(
+      client,
+      all.map(({ groupId }) => onGroup("DESCRIBE", groupId))
+    )
+    const closed = new Set(lacked.map(({ name }) => name))
+    failure = lacked[0] && denialFor(client, lacked[0])
+    yield* readGroups(
+      client,
+      all.filter(({ groupId }) => !closed.has(groupId)),
+      (page) => forEachInSlices(page.values(), add)
+    )
+    return failure ? yield* failure : true
+  })
+  const isComplete = groups !== undefined && (yield* look({ _tag: "all-offsets" }, read(groups))) === true
+  return { readers: readers.toSorted((a, b) => (a.group < b.group ? -1 : 1)), isComplete }
 })
 
 const rewind = Effect.fnUntraced(function* (
@@ -132,7 +149,7 @@ const rewind = Effect.fnUntraced(function* (
   groupId: string
 ) {
   const { topic, partition } = change
-  const offset = restartOffset ?? (yield* listOffset(client, topic, partition, EARLIEST))
+  const offset = restartOffset ?? (yield* offsetsAt(client, [{ topic, partition }], EARLIEST))[0]!
   const group = yield* resolveGroup(client, groupId, false)
   if ((yield* offsetOf(client, group, change)) > offset)
     yield* storeOffsets(client, group, [{ topic, partition, offset }])

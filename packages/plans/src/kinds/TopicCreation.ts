@@ -39,6 +39,17 @@ const UNREPORTED = { message: 'The broker did not report them. That needs "descr
 const configsOf = ({ configs = {} }: Creation): ReadonlyArray<{ readonly name: string; readonly value: string }> =>
   Object.entries(configs).map(([name, value]) => ({ name, value: toConfigUnit(name, String(value)) }))
 
+const newTopicOf = (change: Creation): Admin.NewTopic => ({
+  name: change.topic,
+  partitions: change.partitions,
+  replicationFactor: change.replicationFactor,
+  configs: new Map(configsOf(change).map(({ name, value }) => [name, value]))
+})
+
+/** Fails if the broker would reject the creation. */
+export const validateCreation = (client: KafkaClient, change: Creation): Effect.Effect<unknown, ClientError> =>
+  Admin.createTopic(client, newTopicOf(change), true)
+
 const effectiveOf = ({ configs }: Admin.CreatedTopic): EffectiveConfigs => ({
   text: (key) => configs.find(({ name }) => name === key)?.value ?? "",
   isOwn: (key) => configs.some(({ name, configSource }) => name === key && configSource === ConfigSource.TOPIC)
@@ -61,13 +72,11 @@ const observeWith = Effect.fnUntraced(function* (
   look: Look,
   validateOnly: boolean
 ): Effect.fn.Return<SeenCreation, ClientError> {
-  const { topic: name, partitions, replicationFactor } = change
   const configs = configsOf(change)
   const nodes = yield* look({ _tag: "nodes" }, nodeCount(client))
   const exceedsLimit = sizeFindings(configs).length > 0
   const lowersSizes = exceedsLimit && (yield* look({ _tag: "size-limits" }, isChronik(client))) === true
-  const request = { name, partitions, replicationFactor, configs: new Map(configs.map((one) => [one.name, one.value])) }
-  const topic = yield* Admin.createTopic(client, request, validateOnly)
+  const topic = yield* Admin.createTopic(client, newTopicOf(change), validateOnly)
   const seen = { nodes, lowersSizes, topic }
   return yield* Effect.as(lookAtDefaults(seen, change, look), seen)
 })

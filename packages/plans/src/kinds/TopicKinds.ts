@@ -172,7 +172,7 @@ export const deleteTopic: Kind<ChangeOf<"deleteTopic">, TopicUse> = {
 
 type Offsets = NonNullable<ChangeOf<"deleteRecords">["offsets"]>
 
-function offsetsOf({ partition, offset, offsets }: ChangeOf<"deleteRecords">): Effect.Effect<Offsets, ClientError> {
+function askedOffsets({ partition, offset, offsets }: ChangeOf<"deleteRecords">): Effect.Effect<Offsets, ClientError> {
   if (partition !== undefined && offsets === undefined)
     return Effect.succeed([{ partition, offset: offset ?? Admin.LATEST }])
   const isDistinct = new Set(offsets?.map((one) => one.partition)).size === offsets?.length
@@ -207,7 +207,7 @@ interface RecordsSeen extends TopicSeen {
 export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { readonly startOffsets: Offsets }> = {
   observe: Effect.fnUntraced(function* (client, change, look) {
     const { topic } = change
-    const asked = (yield* offsetsOf(change)).map((one) => ({ topic, ...one }))
+    const asked = (yield* askedOffsets(change)).map((one) => ({ topic, ...one }))
     const metadata = yield* lookAtTopic(client, topic, look)
     if (metadata)
       yield* requirePartitions(
@@ -252,16 +252,14 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
   },
   rehearsal: identity,
   perform: Effect.fnUntraced(function* (client, change) {
-    const startOffsets: Array<Offsets[number]> = []
-    const withProgress = (error: ClientError): ClientError => {
-      const done = listed(startOffsets.map(({ partition }) => String(partition)))
+    const offsets = yield* askedOffsets(change)
+    const finished: Array<number> = []
+    const deletion = Admin.deleteRecordsBelow(client, change.topic, offsets, (partition) => finished.push(partition))
+    const starts = yield* Effect.mapError(deletion, (error) => {
+      const done = listed(finished.sort((a, b) => a - b).map(String))
       return done ? error.with({ message: `${error.message} (finished partitions: ${done})` }) : error
-    }
-    for (const { partition, offset } of yield* offsetsOf(change)) {
-      const deletion = Admin.deleteRecords(client, change.topic, partition, offset)
-      startOffsets.push({ partition, offset: yield* Effect.mapError(deletion, withProgress) })
-    }
-    return { startOffsets }
+    })
+    return { startOffsets: offsets.map(({ partition }, at) => ({ partition, offset: starts[at]! })) }
   })
 }
 

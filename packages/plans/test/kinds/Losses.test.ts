@@ -251,8 +251,11 @@ describe("the end of the protection of unfinished records", () => {
       on(OffsetFetchApi, () => ({
         groups: [{ groupId: "classic", topics: [{ name: "t", partitions: [{ committedOffset: groups.classic! }] }] }]
       })),
-      on(DescribeShareGroupOffsetsApi, ({ groups: [group] }) => ({
-        groups: [{ topics: [{ topicName: "t", partitions: [{ startOffset: groups[group!.groupId]! }] }] }]
+      on(DescribeShareGroupOffsetsApi, ({ groups: asked }) => ({
+        groups: asked.map(({ groupId }) => ({
+          groupId,
+          topics: [{ topicName: "t", partitions: [{ startOffset: groups[groupId]! }] }]
+        }))
       }))
     ]
     const { result, asked } = play(handlers, (client) =>

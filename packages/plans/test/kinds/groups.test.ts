@@ -51,7 +51,10 @@ it("reads the starts and the ends for the lags of many groups in one request eac
   for (const name of names) await commit(broker.bootstrap, name, [name])
   await broker.produce("b", { value: "unread" })
   const lags = await Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap }), (client) =>
-    groupLags(client, names, undefined)
+    groupLags(
+      client,
+      names.map((groupId) => ({ groupId, groupType: "classic", groupState: "Empty" }))
+    )
   ).pipe(Effect.scoped, Effect.runPromise)
   expect(Object.fromEntries(lags)).toEqual({ a: { lag: 0 }, b: { lag: 1 }, c: { lag: 0 } })
   expect(broker.requests({ api: "ListOffsets" })).toHaveLength(2)

@@ -287,7 +287,7 @@ describe("a share group", () => {
     const groups = [shareOf(groupId)]
     const report = Effect.flatMap(
       DescribeGroupStates.make,
-      ({ handle }): Effect.Effect<unknown> => handle({ groupId: null })
+      ({ handle }): Effect.Effect<unknown> => handle({ groupId: null, moreGroupIds: [] })
     ).pipe(Effect.provideService(GroupCoordinator, coordinatorOf(groups)))
     const { result } = play([], (_, connect) =>
       onNode(report, { kinds: ["led"], groups, depth: "full", progress }, connect)

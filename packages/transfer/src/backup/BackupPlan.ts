@@ -1,7 +1,7 @@
 /** Plans the contents of a new backup: topics, their configs and offset ranges, and group offsets. */
 
-import { visibleCoordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
-import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { coordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
+import { listUndamagedGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { resolveGroup, storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
 import { replicationFactors } from "@chronik-effect/client/admin/ReplicationFactors.ts"
@@ -176,9 +176,9 @@ const readGroups = Effect.fnUntraced(function* (
   const isWhole = yield* seesWhole(client, "groups")
   const unlessDenied = <A, B>(call: Effect.Effect<A, ClientError>, fallback: B): Effect.Effect<A | B, ClientError> =>
     isWhole ? call : ifAllowed(call, fallback)
-  const listed = yield* listGroups(client, { onlyDescribable: true })
+  const { groups: listed, parts } = yield* listUndamagedGroups(client, { onlyDescribable: true })
   const groups = new Map(listed.map(({ groupId, groupType }) => [groupId, groupType === "share"]))
-  const [doubt] = yield* visibleCoordinatorFindings(client, "groups")
+  const [doubt] = yield* coordinatorFindings(client, "groups", { parts })
   if (doubt !== undefined) return yield* new TransferError({ _tag: "groups-unlisted", detail: doubt.message })
   for (const [group, isShare] of groups) {
     if (!isShare) continue

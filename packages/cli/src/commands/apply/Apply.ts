@@ -9,11 +9,12 @@ import type { KafkaClientOptions } from "@chronik-effect/client/connection/Clien
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { type Finding, messagesOf } from "@chronik-effect/core/model/Reason.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { creationFindings } from "@chronik-effect/plans/apply/Creations.ts"
 import { exportLines } from "@chronik-effect/plans/apply/Export.ts"
 import { STDIN } from "@chronik-effect/plans/apply/Inputs.ts"
-import { AT_ONCE, lacksAuthorizer, observe, type Target } from "@chronik-effect/plans/apply/Observe.ts"
+import { lacksAuthorizer, observe, type Target } from "@chronik-effect/plans/apply/Observe.ts"
 import { isChange, perform } from "@chronik-effect/plans/apply/Perform.ts"
 import { lossesOf, type Planned, plansOf, rejectionsOf } from "@chronik-effect/plans/apply/Plans.ts"
 import { isSystemTopic } from "@chronik-effect/plans/apply/Protected.ts"
@@ -42,6 +43,7 @@ import {
 import { DOCUMENT_END, emptySection, readStateFile, type StateFile } from "@chronik-effect/plans/apply/StateFile.ts"
 import { survey } from "@chronik-effect/plans/apply/Survey.ts"
 import { isWarning, present } from "@chronik-effect/plans/engine/Plan.ts"
+import { readTogether } from "@chronik-effect/plans/engine/Together.ts"
 import { readStandardInput } from "@chronik-effect/platform/input/InputFiles.ts"
 import { readChoice } from "@chronik-effect/platform/input/Values.ts"
 import {
@@ -105,7 +107,7 @@ const callerOf = Effect.fnUntraced(function* (
       }
     }
   })
-  yield* probe.atAny(() => Effect.void)
+  yield* probe.at(toAny(), () => Effect.void)
   const mechanism = probe.caller?.mechanism
   return isIgnored ? undefined : { user, mechanism: mechanism?.startsWith("SCRAM") ? mechanism : "SCRAM-SHA-256" }
 })
@@ -280,7 +282,7 @@ const applyFile = Effect.fnUntraced(function* (
   if (dryRun) warnAbout(shown)
   else {
     const confirmed = yield* Effect.mapError(confirm(parsed, shown), (failure) => withLosses(failure, sources, losses))
-    if (confirmed === "apply") yield* Effect.forEach(plans, ({ check }) => check, AT_ONCE)
+    if (confirmed === "apply") yield* readTogether(plans.map(({ check }) => check))
     yield* perform(target, file, { steps, prune }, plans)
   }
   if (isSet(parsed, "json")) {

@@ -1,17 +1,24 @@
 /**
  * `group list`: shows each group with its lag and its worst state.
  *
- * **Bounds** It describes a few groups at a time, and keeps only their totals. The list does not wait for all of them.
+ * **Bounds** It reads a page of groups at a time, and keeps only their totals. The list does not wait for all of them.
  */
+
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
-import { visibleCoordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
+import { coordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { positionsOf } from "@chronik-effect/client/admin/GroupPositions.ts"
-import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
+import { type GroupFacts, lagsIn, liveFirst, readGroups } from "@chronik-effect/client/admin/GroupReader.ts"
+import type { ByGroup } from "@chronik-effect/client/admin/GroupRouting.ts"
+import { diagnose, toldOf } from "@chronik-effect/client/admin/GroupStates.ts"
+import { isForbidden, lackedAmong } from "@chronik-effect/client/admin/Permitted.ts"
+import { tellsPermissions } from "@chronik-effect/client/admin/QuietCalls.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { isError } from "@chronik-effect/client/connection/Leaders.ts"
 import { worstOf } from "@chronik-effect/core/model/GroupCauses.ts"
 import { type LagTotal, lagText, totalLag } from "@chronik-effect/core/model/Lag.ts"
 import type { Diagnosis } from "@chronik-effect/core/model/StateTexts.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
+import { onGroup } from "@chronik-effect/core/security/Denial.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
@@ -24,7 +31,6 @@ import { withClient } from "../../connect/WithClient.ts"
 import { warnBesideResult } from "../../render/findings.ts"
 import { numberColumns, renderTable } from "../../render/table.ts"
 
-const CONCURRENCY = 8
 const LAG_TIMEOUT = { unit: "seconds", minMs: 0, maxMs: 3_600_000 } as const
 
 type Progress = Omit<LagTotal, "findings"> & { readonly diagnosis?: Diagnosis }
@@ -37,22 +43,41 @@ const progressOf = Effect.fnUntraced(function* (
 ) {
   const found = new Map<string, Progress | undefined>()
   let failure: string | undefined
-  const describe = Effect.fnUntraced(function* (groupId: string) {
-    const group = yield* GroupAdmin.lookUpGroup(client, groupId)
-    if (group === undefined) return undefined
-    const progress = yield* positionsOf(client, group)
-    const { findings: _, ...total } = totalLag(progress)
-    return { ...total, ...worstOf(progress.positions, total) }
+  // A silent broker must leave the time to report the groups that do not depend on it.
+  const brokerMs = timeoutMs / 2
+  const visit = Effect.fnUntraced(function* (page: ByGroup<GroupFacts>) {
+    const read = [...page.keys()].filter((id) => !isError(page.get(id)))
+    const [lags, told] = yield* Effect.all(
+      [lagsIn(client, page, { timeoutMs: brokerMs }), toldOf(client, read, brokerMs)],
+      { concurrency: 2 }
+    )
+    const measured = []
+    for (const [id, one] of lags) {
+      if (!isError(one)) measured.push({ ...one, positions: one.progress.positions, told: told.get(id) })
+      else if (isForbidden(one)) found.set(id, undefined)
+      else failure ??= one.message
+    }
+    for (const [at, { positions }] of (yield* diagnose(client, measured)).entries()) {
+      const { group, progress } = measured[at]!
+      const { findings: _, ...total } = totalLag({ ...progress, positions })
+      found.set(group.groupId, { ...total, ...worstOf(positions, total) })
+    }
   })
-  const read = ({ groupId }: GroupAdmin.GroupListing): Effect.Effect<unknown> =>
-    Effect.match(ifAllowed(askingFirst(describe(groupId)), undefined), {
-      onSuccess: (progress) => found.set(groupId, progress),
-      onFailure: ({ message }) => (failure ??= message)
-    })
-  // Abandoned groups must not use up the time.
-  const liveFirst = groups.toSorted((a, b) => Number(a.groupState === "Empty") - Number(b.groupState === "Empty"))
+  const readAll = Effect.gen(function* () {
+    // A user who may describe the cluster lists every group. Asking about a closed one would log a denial.
+    const isFiltered = groups.length > 0 && (yield* client.at(toAny(), (at) => Effect.succeed(tellsPermissions(at))))
+    if (isFiltered) {
+      const open = (yield* GroupAdmin.listGroupsByCoordinator(client, { onlyDescribable: true })).groups
+      const ids = new Set(open.map(({ groupId }) => groupId))
+      const others = groups.flatMap(({ groupId }) => (ids.has(groupId) ? [] : onGroup("DESCRIBE", groupId)))
+      for (const { name } of yield* lackedAmong(client, others)) found.set(name, undefined)
+    }
+    yield* askingFirst(readGroups(client, liveFirst(groups.filter(({ groupId }) => !found.has(groupId))), visit))
+  })
   if (timeoutMs > 0)
-    yield* Effect.timeoutOption(Effect.forEach(liveFirst, read, { concurrency: CONCURRENCY, discard: true }), timeoutMs)
+    yield* Effect.catch(Effect.timeoutOption(readAll, timeoutMs), ({ message }) =>
+      Effect.sync(() => (failure ??= message))
+    )
   return { found, failure }
 })
 
@@ -62,7 +87,7 @@ export async function list(parsed: Parsed): Promise<number> {
     parsed,
     Effect.fnUntraced(function* (client) {
       const listed = yield* GroupAdmin.listReadableGroups(client)
-      const findings = yield* visibleCoordinatorFindings(client, "groups")
+      const findings = yield* coordinatorFindings(client, "groups", listed)
       const none = yield* textIfEmpty(client, "group-ids", listed.groups)
       return { ...listed, findings, none, ...(yield* progressOf(client, listed.groups, timeoutMs)) }
     })

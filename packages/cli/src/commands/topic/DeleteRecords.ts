@@ -1,9 +1,11 @@
 /** `topic delete-records`, for any Kafka-compatible cluster. */
 
-import { findTopic, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { findTopic, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { Place } from "@chronik-effect/client/connection/Leaders.ts"
 import { flagText } from "@chronik-effect/core/text/Command.ts"
+import { offsetsAt } from "@chronik-effect/plans/engine/Logs.ts"
 import { deleteRecords } from "@chronik-effect/plans/kinds/TopicKinds.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -15,8 +17,8 @@ import { readTime } from "../../args/Time.ts"
 import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 
-/** Returns the first offset to keep. */
-type Bound = (client: KafkaClient, topic: string, partition: number) => Effect.Effect<number, ClientError>
+/** Returns the first offset to keep in each partition. */
+type Bound = (client: KafkaClient, places: ReadonlyArray<Place>) => Effect.Effect<ReadonlyArray<number>, ClientError>
 
 function timeBound(text: string): Bound {
   const ms = /^\d{4}-\d\d-\d\d/.test(text) ? readTime(text, "--before-time") : undefined
@@ -24,11 +26,10 @@ function timeBound(text: string): Bound {
     throw usage(`--before-time must be an ISO 8601 time, such as 2026-11-27T20:00:00Z, but is "${text}".`)
   if (ms > Date.now())
     throw usage(`${flagText({ "--before-time": text })} is in the future. To delete every record, use --all.`)
-  return Effect.fnUntraced(function* (client, topic, partition) {
+  return Effect.fnUntraced(function* (client, places) {
     // The end comes first, so that a record that arrives during the search stays.
-    const end = yield* listOffset(client, topic, partition, LATEST)
-    const found = yield* listOffset(client, topic, partition, ms)
-    return found < 0 ? end : found
+    const ends = yield* offsetsAt(client, places, LATEST)
+    return (yield* offsetsAt(client, places, ms)).map((found, at) => (found < 0 ? ends[at]! : found))
   })
 }
 
@@ -38,7 +39,7 @@ function boundOf(parsed: Parsed): Bound {
   const [text, time] = [parsed.flags.get("before-offset")?.[0], parsed.flags.get("before-time")?.[0]]
   if (time !== undefined) return timeBound(time)
   const offset = text === undefined ? LATEST : readInt(text, "--before-offset", 0, Number.MAX_SAFE_INTEGER, "an offset")
-  return () => Effect.succeed(offset)
+  return (_, places) => Effect.succeed(places.map(() => offset))
 }
 
 export async function remove(parsed: Parsed): Promise<number> {
@@ -56,11 +57,8 @@ export async function remove(parsed: Parsed): Promise<number> {
       return yield* Effect.fail(
         usage(`Each partition of ${topic} has its own offsets, so --before-offset needs --partition.`)
       )
-    const offsets = yield* Effect.forEach(
-      new Set(wanted ?? all),
-      (partition) => Effect.map(bound(client, topic, partition), (offset) => ({ partition, offset })),
-      { concurrency: 16 }
-    )
+    const places = Array.from(new Set(wanted ?? all), (partition) => ({ topic, partition }))
+    const offsets = (yield* bound(client, places)).map((offset, at) => ({ partition: places[at]!.partition, offset }))
     return yield* runChange(parsed, deleteRecords, client, { call: "deleteRecords", topic, offsets })
   })
   const done = await withClient(parsed, program, [topic])

@@ -3,7 +3,8 @@
  */
 
 import { listReassignments, type Reassignment } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { END, LOCAL_START, offsetsOf, START } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { END, LOCAL_START, PAGED, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { isPermitted } from "@chronik-effect/client/admin/Permitted.ts"
 import { replicationFactors } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -14,15 +15,20 @@ import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { collisionsAmong } from "@chronik-effect/core/metadata/NameCollisions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
+import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import type { Prepared } from "@chronik-effect/plans/engine/Engine.ts"
 import { withOneSurvey } from "@chronik-effect/plans/engine/Readers.ts"
+import { mayFail } from "@chronik-effect/plans/engine/Rejections.ts"
+import { readTogether } from "@chronik-effect/plans/engine/Together.ts"
 import { alterConfigs } from "@chronik-effect/plans/kinds/ConfigKind.ts"
 import {
   type Created,
   type Creation,
   createTopic,
-  creationWarnings
+  creationWarnings,
+  validateCreation
 } from "@chronik-effect/plans/kinds/TopicCreation.ts"
 import { addPartitions, deleteTopic } from "@chronik-effect/plans/kinds/TopicKinds.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -32,27 +38,13 @@ import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { confirm, planOf, type ShownPlan, type Step, warnAboutFindings } from "../../connect/Confirm.ts"
 import { textIfEmpty } from "../../connect/EmptyList.ts"
-import { explainUnknownTopic } from "../../connect/UnknownTopic.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { changeOf, nameOf } from "../../render/problems.ts"
 import { type Column, renderTable } from "../../render/table.ts"
 import { optionalInt, typedPairs } from "../../settings/ConfigFlags.ts"
+import { changeEach, readEach } from "./ManyTopics.ts"
 
-/** Runs `action` for each topic argument in order, and prints its result. Stops at the first failure. */
-async function forEachTopic(
-  parsed: Parsed,
-  action: (client: KafkaClient, name: string) => Effect.Effect<Text, ClientError | CliFailure>
-): Promise<number> {
-  await withClient(parsed, (client) =>
-    Effect.forEach(new Set(parsed.arguments), (name) =>
-      action(client, name).pipe(
-        Effect.map((text) => print(text)),
-        Effect.catch((error) => explainUnknownTopic(client, [name], error))
-      )
-    )
-  )
-  return 0
-}
+const namesOf = (parsed: Parsed): ReadonlyArray<string> => [...new Set(parsed.arguments)]
 
 export async function create(parsed: Parsed): Promise<number> {
   const settings = {
@@ -63,10 +55,8 @@ export async function create(parsed: Parsed): Promise<number> {
   const isPlanned = isSet(parsed, "dry-run") || creationWarnings(settings).length > 0
   if (isPlanned && (await planCreations(parsed, settings)) === undefined) return 0
   const json = isSet(parsed, "json")
-  return forEachTopic(parsed, (client, topic) =>
+  const createOne = (client: KafkaClient, topic: string) =>
     Effect.gen(function* () {
-      // The checks do not wait for a broker that is still starting.
-      yield* client.atAny(() => client.metadata([]))
       const created = yield* createTopic.perform(client, { ...settings, topic })
       if (!isPlanned) warnAboutFindings(created.findings)
       return json
@@ -81,7 +71,26 @@ export async function create(parsed: Parsed): Promise<number> {
           )
       )
     )
-  )
+  const program = Effect.fnUntraced(function* (client: KafkaClient) {
+    const names = namesOf(parsed)
+    // The checks do not wait for a broker that is still starting.
+    yield* client.retry(() => client.metadata([]))
+    const validate = (topic: string): Effect.Effect<boolean, ClientError> =>
+      Effect.catch(Effect.as(validateCreation(client, { ...settings, topic }), true), (error) =>
+        error.kind === "broker" ? Effect.succeed(mayExist(parsed, error)) : Effect.fail(error)
+      )
+    // A validation does not know of the other new topics.
+    const mayShare = names.length > 1 && collisionsAmong(names).size === 0
+    const accepted = mayShare ? yield* readTogether(names.map(validate)) : []
+    const steps = names.map((name, at) => ({
+      name,
+      isAccepted: accepted[at] === true,
+      change: createOne(client, name)
+    }))
+    yield* changeEach(client, steps)
+  })
+  await withClient(parsed, program)
+  return 0
 }
 
 const mayExist = (parsed: Parsed, { code }: ClientError): boolean =>
@@ -99,9 +108,8 @@ async function planCreations(parsed: Parsed, settings: Omit<Creation, "topic">):
       )
     )
   return withClient(parsed, (client) =>
-    Effect.flatMap(
-      Effect.forEach(new Set(parsed.arguments), (topic) => planFor(client, topic)),
-      (plans) => confirm(parsed, plans)
+    Effect.flatMap(readTogether(namesOf(parsed).map((topic) => planFor(client, topic))), (plans) =>
+      confirm(parsed, plans)
     )
   )
 }
@@ -153,25 +161,31 @@ const describeTopic = (client: KafkaClient, name: string): Effect.Effect<Describ
   Effect.gen(function* () {
     const topic = yield* Admin.findTopic(client, name)
     const partitions = [...topic.partitions].sort((a, b) => a.partitionIndex - b.partitionIndex)
-    const moves = (yield* client.atAny(listReassignments))?.filter((move) => move.topic === name) ?? []
+    const moves = (yield* client.at(toAny(), listReassignments))?.filter((move) => move.topic === name) ?? []
     const configs = yield* Admin.topicConfigs(client, name)
     const isTiered = configs.some((config) => config.name === TIERED && booleanOf(config.value ?? ""))
     const queries = { start: START, ...(isTiered && { local: LOCAL_START }), end: END }
-    const offsets = yield* Effect.forEach(
-      partitions,
-      ({ partitionIndex: partition, leaderId }) =>
-        leaderId < 0 ? Effect.undefined : offsetsOf(client, { topic: name, partition }, queries),
-      { concurrency: 16 }
+    const led = partitions.flatMap(({ partitionIndex: partition, leaderId }) =>
+      leaderId < 0 ? [] : { topic: name, partition }
     )
+    const logs = new Map((yield* readOffsets(client, led, queries, PAGED)).map((log, at) => [led[at]!.partition, log]))
+    const offsets = partitions.map(({ partitionIndex }) => logs.get(partitionIndex))
     return { topic: { ...topic, partitions }, offsets, isTiered, configs, moves }
   })
 
 const TOPIC_SOURCE = 1
 
-export const describe = (parsed: Parsed): Promise<number> =>
-  forEachTopic(parsed, (client, name) =>
-    Effect.map(describeTopic(client, name), (described) => renderTopic(name, described, isSet(parsed, "json")))
-  )
+export async function describe(parsed: Parsed): Promise<number> {
+  const program = Effect.fnUntraced(function* (client: KafkaClient) {
+    const { results, ending } = yield* readEach(client, namesOf(parsed), (name) =>
+      Effect.map(describeTopic(client, name), (described) => renderTopic(name, described, isSet(parsed, "json")))
+    )
+    for (const text of results) print(text)
+    yield* ending
+  })
+  await withClient(parsed, program)
+  return 0
+}
 
 function renderTopic(name: string, { topic, offsets, isTiered, configs, moves }: Described, json: boolean): Text {
   const own = configs.filter((config) => config.source === TOPIC_SOURCE)
@@ -225,38 +239,43 @@ function renderTopic(name: string, { topic, offsets, isTiered, configs, moves }:
 
 interface TopicChange {
   readonly parts: ReadonlyArray<Prepared>
+  /** Whether the user lacks a permission that the plans have not checked. */
+  readonly isDenied?: boolean
   /** The line to print afterward. */
   readonly done: string
 }
 
-/** Like `forEachTopic`, but plans for all topics first, so that no topic has changed if the answer is no. */
+/** Plans for all topics first, so that no topic has changed if the answer is no. */
 async function changeTopics(
   parsed: Parsed,
   planFor: (client: KafkaClient, name: string) => Effect.Effect<TopicChange, ClientError>
 ): Promise<number> {
   const program = Effect.fnUntraced(function* (client: KafkaClient) {
-    const changes = new Map<string, TopicChange>()
-    const names = new Set(parsed.arguments)
-    const planAll = Effect.forEach(names, (name) =>
-      planFor(client, name).pipe(
-        Effect.map((change) => changes.set(name, change)),
-        Effect.catch((error) => explainUnknownTopic(client, [name], error))
-      )
-    )
-    const planning = yield* Effect.exit(names.size > 1 ? withOneSurvey(client, planAll) : planAll)
-    const plans = [...changes.values()].flatMap(({ parts }) => parts.map(({ plan }) => plan))
+    const names = namesOf(parsed)
+    const planAll = readEach(client, names, (name) => planFor(client, name))
+    const { results: changes, ending } = yield* names.length > 1 ? withOneSurvey(client, planAll) : planAll
+    const plans = changes.flatMap(({ parts }) => parts.map(({ plan }) => plan))
     const step = plans.length === 0 ? "perform" : yield* confirm(parsed, plans)
-    if (step === undefined) return yield* planning
-    for (const [name, { parts, done }] of changes) {
+    if (step === undefined) return yield* ending
+    const excused = (error: ClientError) => (isExcused(parsed, error) ? Effect.void : Effect.fail(error))
+    const perform = Effect.fnUntraced(function* (name: string, { parts, done }: TopicChange) {
       for (const part of parts) {
         if (part !== parts[0]) stderr.print(`The configs of ${name} have changed. Adding the partitions.`)
-        yield* Effect.catch(part[step], (error) =>
-          isExcused(parsed, error) ? Effect.void : explainUnknownTopic(client, [name], error)
-        )
+        yield* Effect.catch(part[step], excused)
       }
-      print(done)
-    }
-    return yield* planning
+      return done
+    })
+    // After a question, a stale plan must stop the later topics. Each change still has its own check, right before it.
+    const isCurrent = ({ parts }: TopicChange) => Effect.isSuccess(Effect.forEach(parts, ({ check }) => check))
+    const current = step === "apply" && changes.length > 1 ? yield* readTogether(changes.map(isCurrent)) : []
+    const steps = changes.map((change, at) => ({
+      name: names[at]!,
+      isAccepted:
+        current[at] !== false && !change.isDenied && !change.parts.some(({ plan }) => plan.findings.some(mayFail)),
+      change: perform(names[at]!, change)
+    }))
+    yield* changeEach(client, steps)
+    yield* ending
   })
   await withClient(parsed, program)
   return 0
@@ -268,7 +287,9 @@ const isExcused = (parsed: Parsed, { code }: ClientError): boolean =>
 export const remove = (parsed: Parsed): Promise<number> =>
   changeTopics(parsed, (client, name) =>
     planOf(deleteTopic, client, { call: "deleteTopic", topic: name }).pipe(
-      Effect.map((part) => ({ parts: [part], done: `Topic ${name} deleted.` })),
+      // Apache Kafka cannot rehearse a deletion.
+      Effect.zip(parsed.arguments.length > 1 ? isPermitted(client, Operation.DELETE, name) : Effect.succeed(true)),
+      Effect.map(([part, mayDelete]) => ({ parts: [part], isDenied: !mayDelete, done: `Topic ${name} deleted.` })),
       Effect.catch((error) =>
         isExcused(parsed, error)
           ? Effect.succeed({ parts: [], done: `Topic ${name} does not exist.` })

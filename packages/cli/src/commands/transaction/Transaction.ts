@@ -6,7 +6,7 @@
  * hanging transactions; older Kafka clusters may.
  */
 
-import { visibleCoordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
+import { coordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import { seesWhole } from "@chronik-effect/client/admin/Visibility.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
@@ -33,7 +33,7 @@ export async function list(parsed: Parsed): Promise<number> {
     parsed,
     Effect.fnUntraced(function* (client) {
       const found = yield* TransactionAdmin.listTransactions(client)
-      const findings = yield* visibleCoordinatorFindings(client, "transactions")
+      const findings = yield* coordinatorFindings(client, "transactions")
       return { found, findings, none: yield* textIfEmpty(client, "transactions", found) }
     })
   )
@@ -69,7 +69,7 @@ export async function findHanging(parsed: Parsed): Promise<number> {
   const [hanging, findings, seesTopics, seesIds] = await withClient(parsed, (client) =>
     Effect.all([
       TransactionAdmin.findHanging(client, ageMs),
-      visibleCoordinatorFindings(client, "transactions"),
+      coordinatorFindings(client, "transactions"),
       seesWhole(client, "topics"),
       seesWhole(client, "transactions")
     ])

@@ -32,6 +32,15 @@ describe("topic", () => {
     expect(rowsOf((await run("topic ls")).stdout).map(([name]) => name)).toEqual(["TOPIC", "b", "orders"])
   })
 
+  it.each(["orders", "bad/name", "stop_1"])("creates no topic after %s, which fails", async (name) => {
+    expect(await run(`topic create stop.1 stop.2 ${name} never`)).toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/^Topic stop.1 created.*\nTopic stop.2 created.*\n$/)
+    })
+    expect((await run("topic ls")).stdout).not.toContain("never")
+    expect((await run("topic delete stop.1 stop.2")).stdout).toBe("Topic stop.1 deleted.\nTopic stop.2 deleted.\n")
+  })
+
   it("accepts --set for --config, and the reverse", async () => {
     await run("topic create mixed --set retention.ms=1h --config segment.ms=2h")
     await run("topic alter mixed --set cleanup.policy=compact")

@@ -1,5 +1,5 @@
 /**
- * DescribeGroupStates: asks a coordinator for the state of each partition of one group, or for the causes of conditions
+ * DescribeGroupStates: asks a coordinator for the state of each partition of some groups, or for the causes of conditions
  * in all its groups.
  */
 import { readingApi } from "../codec/Api.ts"
@@ -10,7 +10,11 @@ import { DescribeGroupsApi } from "../messages/15_DescribeGroups.ts"
 export const DescribeGroupStatesRequest = message(
   "DescribeGroupStatesRequest",
   { versions: "0", flexible: "0+" },
-  { groupId: string("0+", { nullable: true, default: null }) }
+  {
+    groupId: string("0+", { nullable: true, default: null }),
+    /** Only with a `groupId`. A node of 0.2.0 ignores them. */
+    moreGroupIds: array("0+", "string", { tag: 0 })
+  }
 )
 export type DescribeGroupStatesRequest = TypeOf<typeof DescribeGroupStatesRequest>
 
@@ -25,10 +29,10 @@ export const DescribeGroupStatesResponse = message(
     items: array("0+", {
       groupId: string("0+"),
       topic: string("0+"),
-      /** For one group, a `StatePosition`. For all groups, a `Cause`. A newer node may add fields and tags. */
+      /** For a named group, a `StatePosition`. For all groups, a `Cause`. A newer node may add fields and tags. */
       json: string("0+")
     }),
-    /** For one group: the clients that it has recently rejected. */
+    /** The clients that the group of `groupId` has recently rejected. */
     rejections: array(
       "0+",
       {
@@ -40,7 +44,9 @@ export const DescribeGroupStatesResponse = message(
         ageMs: int32("0+")
       },
       { tag: 0 }
-    )
+    ),
+    /** Those of `moreGroupIds` that the response covers. The client asks again for the others. */
+    moreGroups: array("0+", { groupId: string("0+"), errorCode: int16("0+") }, { tag: 1 })
   }
 )
 export type DescribeGroupStatesResponse = TypeOf<typeof DescribeGroupStatesResponse>

@@ -7,15 +7,19 @@ import { array, bool, int8, int16, int32, int64, message, string, type TypeOf } 
 import { toChosenBroker } from "../codec/Destination.ts"
 import { DescribeConfigsApi } from "../messages/32_DescribeConfigs.ts"
 
+/** A null value resets the config. */
+const CONFIGS = array("0+", { name: string("0+"), value: string("0+", { nullable: true }) })
+
 export const PreviewConfigsRequest = message(
   "PreviewConfigsRequest",
   { versions: "0", flexible: "0+" },
   {
     resourceType: int8("0+"),
     resourceName: string("0+"),
-    /** A null value resets the config. */
-    configs: array("0+", { name: string("0+"), value: string("0+", { nullable: true }) }),
-    replicas: array("0+", { topic: string("0+"), partition: int32("0+") })
+    configs: CONFIGS,
+    replicas: array("0+", { topic: string("0+"), partition: int32("0+") }),
+    /** The changes of further topics, if the resource is a topic. A node of 0.2.0 ignores them. */
+    moreTopics: array("0+", { resourceName: string("0+"), configs: CONFIGS }, { tag: 0 })
   }
 )
 export type PreviewConfigsRequest = TypeOf<typeof PreviewConfigsRequest>
@@ -48,7 +52,9 @@ export const PreviewConfigsResponse = message(
       isInDoubt: bool("0+"),
       /** The end of the part that the cleaner's next pass compacts. */
       compactedOffset: int64("0+")
-    })
+    }),
+    /** Whether the previews include the changes of `moreTopics`. */
+    hasMoreTopics: bool("0+", { tag: 0 })
   }
 )
 export type PreviewConfigsResponse = TypeOf<typeof PreviewConfigsResponse>

@@ -67,7 +67,7 @@ const progressOfShares = Effect.fnUntraced(function* (
   group: string,
   topic?: string
 ) {
-  const all = yield* client.atAny(() => shareProgress(sources.shares, group))
+  const all = yield* client.retry(() => shareProgress(sources.shares, group))
   const chosen = all.filter((one) => topic === undefined || one.topic === topic)
   const visible = chosen.filter((one) => visibleTo(sources)(one.topic))
   return {
@@ -148,17 +148,10 @@ const measure = Effect.fnUntraced(function* (
 ) {
   // A user who may describe the cluster sees the names of all groups, but not their offsets.
   const readable = new Set(round.filter(({ groupId }) => sources.allows(onGroup("DESCRIBE", groupId))))
-  const idsOf = (matches: (group: GroupAdmin.GroupListing) => boolean): Array<string> =>
-    [...readable].filter(matches).map(({ groupId }) => groupId)
-  const told = yield* kafka.request((client) =>
-    statesOfGroups(
-      client,
-      idsOf(() => asksStates)
-    )
-  )
-  const empty = new Set(idsOf(({ groupState }) => groupState === "Empty"))
-  const scope = { topic, empty, told, isVisible: visibleTo(sources) }
-  const consumers = idsOf(({ groupType }) => groupType !== "share")
+  const asked = asksStates ? Array.from(readable, ({ groupId }) => groupId) : []
+  const told = yield* kafka.request((client) => statesOfGroups(client, asked))
+  const scope = { topic, told, isVisible: visibleTo(sources) }
+  const consumers = [...readable].filter(({ groupType }) => groupType !== "share")
   const lags = yield* sources.unrestricted.request((client) => groupLags(client, consumers, scope))
   const summaries = yield* Effect.forEach(
     round,
@@ -208,15 +201,22 @@ export const groupHandlers = (kafka: InternalClient, sources: Sources) => {
       Effect.gen(function* () {
         const all = kafka.request((client) =>
           topic === undefined
-            ? GroupAdmin.listGroups(client)
+            ? GroupAdmin.listUndamagedGroups(client)
             : consumersOf(client, topic, (id) => allows(onGroup("DESCRIBE", id)))
         )
         const wanted = { search, limit: lag && limit ? Math.min(limit, MEASURED_GROUPS_MAX) : limit }
-        const { page, leftOut } = yield* listing.withPermit(
-          Effect.flatMap(all, (found) => pageOf(found, ({ groupId }) => groupId, wanted))
+        const { page, leftOut, parts } = yield* listing.withPermit(
+          Effect.flatMap(all, ({ groups, parts }) =>
+            Effect.map(
+              pageOf(groups, ({ groupId }) => groupId, wanted),
+              (found) => ({ ...found, parts })
+            )
+          )
         )
         const groups = lag ? yield* measureAll(kafka, sources, page, topic) : page.map(summaryOf)
-        const findings = yield* unrestricted.request((client) => coordinatorFindings(client, "groups"))
+        const findings = yield* unrestricted.request((client) =>
+          coordinatorFindings(client, "groups", { parts, seesTopic: true })
+        )
         return { groups, leftOut, ...(findings.length > 0 && { findings }) }
       }),
     Group: ({ group }: { readonly group: string }) => kafka((client) => details(client, sources, times, group)),

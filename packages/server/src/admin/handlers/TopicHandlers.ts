@@ -3,7 +3,7 @@
  * Kafka protocol.
  */
 
-import { END, LOCAL_START, offsetsOf, START } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { END, LOCAL_START, PAGED, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
@@ -24,8 +24,6 @@ import { Partitions } from "../../replication/Partitions.ts"
 import { type InternalClient, pageOf } from "../caller/InternalClient.ts"
 import type { Allows } from "../caller/Permissions.ts"
 import { diskSizes, recordCounts } from "./TopicUsage.ts"
-
-const CONCURRENCY = 16
 
 const isHidden = ({ name, internal }: TopicImage, { hideInternal, hideLibrary }: Input<"Topics">): boolean => {
   const role = roleOf(name)
@@ -54,12 +52,14 @@ const measure = Effect.fnUntraced(function* (
   return (topic: TopicImage) => ({ ...(counts && { records: counts.get(topic.name) ?? null }), ...sizeOf?.(topic) })
 })
 
-const positionOf = (client: KafkaClient, topic: TopicImage, image: PartitionImage) =>
-  Effect.gen(function* () {
+const positionsOf = Effect.fnUntraced(function* (client: KafkaClient, topic: TopicImage) {
+  const queries = { start: START, ...(isTiered(topic) && { local: LOCAL_START }), end: END }
+  const led = topic.partitions.flatMap(({ partition, leader }) => (leader < 0 ? [] : { topic: topic.name, partition }))
+  const logs = new Map((yield* readOffsets(client, led, queries, PAGED)).map((log, at) => [led[at]!.partition, log]))
+  return topic.partitions.map((image) => {
     const { partition, leader } = image
     const listed = listedReplicasOf(image)
-    const queries = { start: START, ...(isTiered(topic) && { local: LOCAL_START }), end: END }
-    const log = leader < 0 ? undefined : yield* offsetsOf(client, { topic: topic.name, partition }, queries)
+    const log = logs.get(partition)
     return {
       partition,
       leader,
@@ -71,6 +71,7 @@ const positionOf = (client: KafkaClient, topic: TopicImage, image: PartitionImag
       endOffset: log?.end ?? null
     }
   })
+})
 
 export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient, allows: Allows) {
   const { image, brokerConfig } = yield* MetadataStore
@@ -112,9 +113,7 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
       Effect.gen(function* () {
         const topic = image().topic(name)
         if (topic === undefined) return yield* new NotFound({ message: `Topic "${name}" does not exist.` })
-        const positions = yield* kafka((client) =>
-          Effect.forEach(topic.partitions, (one) => positionOf(client, topic, one), { concurrency: CONCURRENCY })
-        )
+        const positions = yield* kafka((client) => positionsOf(client, topic))
         const { topicId: id, internal } = topic
         const configs = allows(onTopic("DESCRIBE_CONFIGS", name)) ? topic.configs : []
         return {

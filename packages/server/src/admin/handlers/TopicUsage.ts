@@ -4,7 +4,7 @@
  */
 
 import { describeLogDir } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { unlessMoved } from "@chronik-effect/client/admin/Coordinators.ts"
+import { type Parts, unlessMoved } from "@chronik-effect/client/admin/Coordinators.ts"
 import { assignmentOf, type GroupListing } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { readTopicLogs } from "@chronik-effect/client/admin/LogSpans.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -136,7 +136,7 @@ export const consumersOf = (
   client: KafkaClient,
   topic: string,
   mayDescribe: (groupId: string) => boolean
-): Effect.Effect<ReadonlyArray<GroupListing>, ClientError> =>
+): Effect.Effect<{ readonly groups: ReadonlyArray<GroupListing>; readonly parts: Parts }, ClientError> =>
   client
     .atEach(
       Effect.fnUntraced(function* (connection) {
@@ -159,4 +159,9 @@ export const consumersOf = (
       }),
       unlessMoved("groups")
     )
-    .pipe(Effect.map((parts) => parts.reduce((all: ReadonlyArray<GroupListing>, { groups }) => all.concat(groups), [])))
+    .pipe(
+      Effect.map((parts) => ({
+        groups: parts.reduce((all: ReadonlyArray<GroupListing>, { groups }) => all.concat(groups), []),
+        parts
+      }))
+    )

@@ -24,7 +24,9 @@ export const transactionHandlers = (kafka: InternalClient, unrestricted: Interna
     Effect.gen(function* () {
       const all = yield* kafka.request(TransactionAdmin.listTransactions)
       const { page, leftOut } = yield* pageOf(all, (one) => one.transactionalId, request)
-      const findings = yield* unrestricted.request((client) => coordinatorFindings(client, "transactions"))
+      const findings = yield* unrestricted.request((client) =>
+        coordinatorFindings(client, "transactions", { seesTopic: true })
+      )
       return { transactions: page.map(summaryOf), leftOut, ...(findings.length > 0 && { findings }) }
     }),
   Transaction: Effect.fnUntraced(function* ({ transactionalId }: Input<"Transaction">) {

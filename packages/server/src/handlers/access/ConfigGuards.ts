@@ -125,8 +125,9 @@ const incrementalAlterConfigs = guard(IncrementalAlterConfigsApi, (request, acce
 })
 
 /** A preview shows a log's offsets, size and retention, whichever resource it changes. */
-const previewConfigs = dataGuard(PreviewConfigsApi, ({ resourceType, resourceName, replicas }, access) => {
+const previewConfigs = dataGuard(PreviewConfigsApi, ({ resourceType, resourceName, replicas, moreTopics }, access) => {
   const isHidden = (): boolean =>
+    moreTopics.some((one) => !access.mayTopic(Operation.DESCRIBE_CONFIGS, one.resourceName)) ||
     replicas.some(
       ({ topic }) => !access.mayTopic(Operation.DESCRIBE, topic) || !access.mayTopic(Operation.DESCRIBE_CONFIGS, topic)
     )

@@ -21,18 +21,28 @@ import { LogCleaner } from "../../storage/cleaning/LogCleaner.ts"
 import { Retention } from "../../storage/cleaning/Retention.ts"
 import type { Handler } from "../request/Handler.ts"
 
+const TOPIC = 2
+const MORE_TOPICS_MAX = 256
+
 export const make = Effect.gen(function* () {
   const metadata = yield* MetadataStore
   const partitions = yield* Partitions
   const retention = yield* Retention
   const cleaner = yield* LogCleaner
-  const handle = Effect.fnUntraced(function* ({ configs, replicas, ...resource }: PreviewConfigsRequest) {
-    const changes = configs.map((one) => ({ ...one, op: one.value === null ? ConfigOp.DELETE : ConfigOp.SET }))
-    const present = metadata.image()
-    const decision = decideAlterConfigs({ ...resource, changes }, present, metadata.brokerConfig())
-    if (Result.isFailure(decision))
-      return { errorCode: decision.failure.errorCode, errorMessage: decision.failure.message }
-    const { image } = replay(present, decision.success, present.offset)
+  const handle = Effect.fnUntraced(function* ({ replicas, moreTopics, resourceType, ...first }: PreviewConfigsRequest) {
+    if (moreTopics.length > (resourceType === TOPIC ? MORE_TOPICS_MAX : 0)) {
+      const errorMessage = `Only the preview of a topic can include further topics, and at most ${MORE_TOPICS_MAX}.`
+      return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
+    }
+    let image = metadata.image()
+    for (const { resourceName, configs } of [first, ...moreTopics]) {
+      const changes = configs.map((one) => ({ ...one, op: one.value === null ? ConfigOp.DELETE : ConfigOp.SET }))
+      const decision = decideAlterConfigs({ resourceType, resourceName, changes }, image, metadata.brokerConfig())
+      if (Result.isFailure(decision))
+        return { errorCode: decision.failure.errorCode, errorMessage: decision.failure.message }
+      image = replay(image, decision.success, image.offset).image
+      yield* pace
+    }
     const broker = configIn(image, metadata.brokerConfig())
     const stores = replicas.map(({ topic, partition }) => partitions.find(topic, partition)?.store)
     const byTopic = Map.groupBy(stores, (store) => store && image.topicById(store.identity.topicId))
@@ -52,7 +62,12 @@ export const make = Effect.gen(function* () {
           : { errorCode: store?.deleted === false ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NOT_LEADER_OR_FOLLOWER }
       })
     )
-    return { undoMs: retention.undoMs, cleanerBackoffMs: cleaner.backoffMs(), replicas: results }
+    return {
+      undoMs: retention.undoMs,
+      cleanerBackoffMs: cleaner.backoffMs(),
+      replicas: results,
+      hasMoreTopics: moreTopics.length > 0
+    }
   })
   return { api: PreviewConfigsApi, handle } satisfies Handler<PreviewConfigsRequest, PreviewConfigsResponse>
 })

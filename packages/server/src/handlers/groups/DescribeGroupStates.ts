@@ -1,5 +1,7 @@
-/** DescribeGroupStates (private): returns the states of one group's partitions, or the causes in all groups of this node. */
+/** DescribeGroupStates (private): returns the states of some groups' partitions, or the causes in all groups of this node. */
+
 import type { Cause } from "@chronik-effect/core/conditions/GroupConditions.ts"
+import type { GroupStanding } from "@chronik-effect/core/group/GroupStandings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import {
@@ -7,7 +9,7 @@ import {
   type DescribeGroupStatesRequest,
   type DescribeGroupStatesResponse
 } from "@chronik-effect/core/protocol/private/DescribeGroupStates.ts"
-import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
+import { forEachInSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
@@ -18,19 +20,33 @@ import type { Handler } from "../request/Handler.ts"
 
 type Item = DescribeGroupStatesResponse["items"][number]
 
+/** A response takes no further group once it has this many of either. */
+const GROUPS_MAX = 256
+const POSITIONS_MAX = 5_000
+
 export const make = Effect.gen(function* () {
   const [coordinator, metadata] = [yield* GroupCoordinator, yield* MetadataStore]
   const [survey, reportOf] = [yield* makeGroupSurvey, yield* makeGroupReport]
-  const ofGroup = Effect.fnUntraced(function* (groupId: string) {
-    const { errorCode, value } = yield* coordinator.standing(groupId)
-    const rejections = coordinator.rejections(groupId)
-    if (value === undefined) return { errorCode, rejections }
+  const ofGroups = Effect.fnUntraced(function* (first: string, more: ReadonlyArray<string>) {
+    const standings: Array<GroupStanding> = []
+    const covered: Array<{ groupId: string; errorCode: number }> = []
+    let size = 0
+    for (const groupId of new Set([first, ...more.slice(0, GROUPS_MAX - 1)])) {
+      if (size >= POSITIONS_MAX) break
+      yield* pace
+      const { errorCode, value } = yield* coordinator.standing(groupId)
+      covered.push({ groupId, errorCode })
+      if (value !== undefined) standings.push(value)
+      size += value?.standings.length ?? 0
+    }
+    const rejections = coordinator.rejections(first)
     const surveys: Array<GroupSurvey> = []
-    yield* survey("exact")([value], (one) => surveys.push(one))
-    const { positions, topics } = surveys[0]!
+    if (standings.length > 0) yield* survey("exact")(standings, (one) => surveys.push(one))
     const items: Array<Item> = []
-    yield* forEachInSlices(positions, (one) => items.push({ groupId, topic: one.topic, json: JSON.stringify(one) }))
-    return { items, isPartial: topics === undefined, rejections }
+    for (const { groupId, positions } of surveys)
+      yield* forEachInSlices(positions, (one) => items.push({ groupId, topic: one.topic, json: JSON.stringify(one) }))
+    const isPartial = surveys.some(({ topics }) => topics === undefined)
+    return { errorCode: covered[0]!.errorCode, items, isPartial, rejections, moreGroups: covered.slice(1) }
   })
   /** Only a second look tells a dead letter that cannot be written from one that is on its way. */
   const pendingLetters = Effect.fnUntraced(function* (groupIds: ReadonlySet<string>) {
@@ -62,6 +78,6 @@ export const make = Effect.gen(function* () {
   })
   return {
     api: DescribeGroupStatesApi,
-    handle: ({ groupId }) => (groupId === null ? ofAll : ofGroup(groupId))
+    handle: ({ groupId, moreGroupIds }) => (groupId === null ? ofAll : ofGroups(groupId, moreGroupIds))
   } satisfies Handler<DescribeGroupStatesRequest, DescribeGroupStatesResponse>
 })

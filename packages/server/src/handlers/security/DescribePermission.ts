@@ -14,18 +14,22 @@ import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Handler } from "../request/Handler.ts"
 import { TIMEOUT_MS } from "../request/MetadataCatchUp.ts"
 
+const MORE_MAX = 256
+
 export const make = Effect.gen(function* () {
   const { authorizer } = yield* AccessControl
   const { shared } = yield* MetadataStore
   const handler: Handler<DescribePermissionRequest, DescribePermissionResponse> = {
     api: DescribePermissionApi,
-    handle: Effect.fnUntraced(function* ({ operation, resourceType, name }, context) {
-      const isPermitted = (): boolean =>
+    handle: Effect.fnUntraced(function* ({ more: all, ...first }, context) {
+      const more = all.slice(0, MORE_MAX)
+      const isPermitted = ({ operation, resourceType, name }: typeof first): boolean =>
         authorizer?.explain(context, operation as Operation, resourceType as ResourceType, name).allowed ?? true
       // The caller skips its request after a "no", so that answer must not miss a new ACL. Without a controller, each
       // wait would last until its timeout.
-      if (shared?.log.leader() !== undefined && !isPermitted()) yield* shared.awaitCurrent(TIMEOUT_MS)
-      return { isPermitted: isPermitted() }
+      if (shared?.log.leader() !== undefined && ![first, ...more].every(isPermitted))
+        yield* shared.awaitCurrent(TIMEOUT_MS)
+      return { isPermitted: isPermitted(first), more: more.map((need) => ({ isPermitted: isPermitted(need) })) }
     })
   }
   return handler

@@ -1,7 +1,9 @@
 /** The guards' decisions that depend on the handler's response or on the metadata, with each limit as the only one that binds. */
+
 import { makeBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { HEALTH_KEY } from "@chronik-effect/core/node/HealthReport.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { Result } from "effect"
@@ -78,6 +80,13 @@ describe("the states of groups", () => {
     expect(errorsIn(response)).toEqual(["GROUP_AUTHORIZATION_FAILED"])
   })
 
+  it("denies a further group, and passes on the others", () => {
+    const request = { groupId: "g", moreGroupIds: ["closed", "g"] }
+    const { response } = send("DescribeGroupStates v0", BOTH, { request, handled: { moreGroups: [{ groupId: "g" }] } })
+    const denied = { groupId: "closed", errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED }
+    expect(response).toMatchObject({ moreGroups: [{ groupId: "g" }, denied] })
+  })
+
   it("hides a producer however its key is written", () => {
     const handled = listing(JSON.stringify(position).replace("producerId", "\\u0070roducerId"))
     const { response } = send("DescribeGroupStates v0", BOTH, { handled })
@@ -92,6 +101,14 @@ describe("the states of groups", () => {
     const handled = listing(JSON.stringify(item, null, 1))
     expect(send("DescribeGroupStates v0", BOTH, { handled })).toMatchObject({ response: handled, denials: [] })
   })
+})
+
+it("denies the preview of a further topic whose configs are closed", () => {
+  const errorsWith = (resourceName: string) => {
+    const request = { resourceType: 2, resourceName: "a", moreTopics: [{ resourceName }] }
+    return errorsIn(send("PreviewConfigs v0", ["DESCRIBE_CONFIGS topic"], { request, handled: {} }).response)
+  }
+  expect([errorsWith("a"), errorsWith("closed")]).toEqual([[], ["TOPIC_AUTHORIZATION_FAILED"]])
 })
 
 describe("lists", () => {
