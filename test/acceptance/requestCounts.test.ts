@@ -16,6 +16,9 @@ const [SMALL, LARGE] = [3, 30]
  */
 const SPLIT_MAX = 8
 
+/** The requests of a second page. The first has only 20 groups, whose size decides that of the next. */
+const GROUPS_PAGE = 7
+
 const AUTHORIZER = {
   "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
   "super.users": "User:ANONYMOUS"
@@ -77,12 +80,12 @@ async function requestsOf(site: Site, action: Action): Promise<Record<string, nu
 const totalOf = (counts: Record<string, number>): number => Object.values(counts).reduce((sum, one) => sum + one, 0)
 
 /** In order. The later ones change the cluster. */
-const ACTIONS: ReadonlyArray<readonly [name: string, action: Action, splitMax?: number]> = [
+const ACTIONS: ReadonlyArray<readonly [name: string, action: Action, extraMax?: number]> = [
   ["topic list", () => "topic list"],
   ["cluster status", () => "cluster status"],
-  ["doctor", () => "doctor"],
+  ["doctor", () => "doctor", SPLIT_MAX],
   ["group list", () => "group list --lag-timeout 60s"],
-  ["admin.groups", ({ admin }) => admin.groups({ lag: true })],
+  ["admin.groups", ({ admin }) => admin.groups({ lag: true }), GROUPS_PAGE],
   ["admin.topic", ({ admin }) => admin.topic({ topic: "wide" })],
   ["admin.group", ({ admin }) => admin.group({ group: "all" })],
   ["group describe", () => "group describe all"],
@@ -114,9 +117,9 @@ describe.each([
   const [small, large] = [await startSite(SMALL, config), await startSite(LARGE, config)]
   afterAll(() => Promise.all([small.broker.close(), large.broker.close()]))
 
-  it.each(actions.map(([name, action, splitMax = 0]) => ({ name, action, splitMax })))("$name", async (one) => {
+  it.each(actions.map(([name, action, extraMax = 0]) => ({ name, action, extraMax })))("$name", async (one) => {
     const [few, many] = [await requestsOf(small, one.action), await requestsOf(large, one.action)]
     expect(totalOf(few)).toBeGreaterThan(0)
-    expect(totalOf(many), JSON.stringify({ few, many })).toBeLessThanOrEqual(totalOf(few) + one.splitMax)
+    expect(totalOf(many), JSON.stringify({ few, many })).toBeLessThanOrEqual(totalOf(few) + one.extraMax)
   })
 })

@@ -66,7 +66,9 @@ function byName<Req, Res, Asked extends keyof Partially<Req>, Told extends keyof
     subjectOf: (request) => {
       const entry = entryOf(request)
       const subject = entry && subjectIn(entry)
-      return subject ? { ...subject, options: { ...fieldsOf(request), [asked]: undefined } } : undefined
+      return subject
+        ? { ...subject, options: [subject.options, { ...fieldsOf(request), [asked]: undefined }] }
+        : undefined
     },
     join: (requests) => ({ ...fieldsOf(requests[0]!), [asked]: requests.map(entryOf) }) as Partially<Req>,
     split: (response, requests) => {
@@ -76,8 +78,14 @@ function byName<Req, Res, Asked extends keyof Partially<Req>, Told extends keyof
   })
 }
 
-const ofTopic = (resource: Partially<{ resourceType: number; resourceName: string }>): Subject | undefined =>
-  resource.resourceType === RESOURCE_TYPES.topic ? { name: resource.resourceName ?? "" } : undefined
+/** Only a broker itself has its configs. */
+const ofResource = ({
+  resourceType,
+  resourceName = ""
+}: Partially<{ resourceType: number; resourceName: string }>): Subject | undefined =>
+  resourceType === RESOURCE_TYPES.topic || resourceType === RESOURCE_TYPES.group
+    ? { name: resourceName, options: resourceType }
+    : undefined
 
 type Deletion = Partially<DeleteTopicsRequest>
 
@@ -105,8 +113,8 @@ export const MERGE_RULES: ReadonlyMap<number, MergeRule> = new Map([
     ["topics", ({ name = "", partitions }) => ({ name, partitions: partitions?.length })],
     ["topics", ({ name }) => name]
   ),
-  byName(DescribeConfigsApi, ["resources", ofTopic], ["results", ({ resourceName }) => resourceName]),
-  byName(IncrementalAlterConfigsApi, ["resources", ofTopic], ["responses", ({ resourceName }) => resourceName]),
+  byName(DescribeConfigsApi, ["resources", ofResource], ["results", ({ resourceName }) => resourceName]),
+  byName(IncrementalAlterConfigsApi, ["resources", ofResource], ["responses", ({ resourceName }) => resourceName]),
   byName(
     CreateTopicsApi,
     [
@@ -157,7 +165,7 @@ export const MERGE_RULES: ReadonlyMap<number, MergeRule> = new Map([
   }),
   rule(PreviewConfigsApi, {
     subjectOf: (request) => {
-      const subject = ofTopic(request)
+      const subject = request.resourceType === RESOURCE_TYPES.topic ? ofResource(request) : undefined
       return subject && { ...subject, partitions: request.replicas?.length }
     },
     join: (requests) => ({

@@ -1,5 +1,5 @@
 /**
- * Lets concurrent tasks, each about one topic, share their requests. Requests that wait for the same connection go out as
+ * Lets concurrent tasks, each about one topic or group, share their requests. Requests that wait for the same connection go out as
  * one if `MergeRules.ts` allows it, or if they are equal reads.
  *
  * **Invariant** A task gets only the response to a request that was sent after the task asked. Nothing is remembered, so
@@ -107,7 +107,7 @@ class Batches {
   }
 }
 
-/** Merges the requests of the fibers in `tasks`. They must not wait for records, and should be at most `MERGED_MAX`. */
+/** Merges the requests of the fibers in `tasks`. They must not wait for records. The caller bounds their number. */
 export const merging = <A, E, R>(tasks: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
   Effect.flatMap(RequestGate, (outer) => {
     const batches = new Batches()

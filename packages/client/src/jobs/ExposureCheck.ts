@@ -10,12 +10,15 @@ import * as Effect from "effect/Effect"
 import { authorizerOptions, listAcls } from "../admin/AclAdmin.ts"
 import { askingFirst } from "../admin/AskingFirst.ts"
 import { listReadableGroups } from "../admin/GroupAdmin.ts"
+import { atCoordinators, type ByGroup } from "../admin/GroupRouting.ts"
+import { merging } from "../admin/MergedRequests.ts"
 import { ifAllowed, ifPermitted } from "../admin/Permitted.ts"
-import { shareOffsets } from "../admin/ShareGroupAdmin.ts"
+import { type ShareOffset, shareOffsetsAt } from "../admin/ShareGroupAdmin.ts"
 import { listTopics } from "../admin/TopicAdmin.ts"
 import { seesWhole } from "../admin/Visibility.ts"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { isError } from "../connection/Leaders.ts"
 import { RetryMsMax } from "../connection/Retry.ts"
 import type { Subscription } from "./Companions.ts"
 import { type Exposure, exposuresOf } from "./Exposure.ts"
@@ -52,13 +55,28 @@ const SENTENCES: Sentences<ExposureReason> = {
 
 const UNCHECKED = findingOf("unknown", SENTENCES, { _tag: "job-acls-unchecked" })
 
+/** Omits the groups that the user may not describe. */
 const subscriptionsOf = Effect.fnUntraced(function* (
   client: KafkaClient,
-  group: string
+  groups: ReadonlyArray<string>
 ): Effect.fn.Return<ReadonlyArray<Subscription>, ClientError> {
-  const topics = new Set((yield* shareOffsets(client, group)).map(({ topic }) => topic))
-  const deadLetterTopic = yield* findDeadLetterTopic(client, group, undefined)
-  return Array.from(topics, (topic) => ({ group, topic, deadLetterTopic }))
+  const found = new Map<string, ReadonlyArray<Subscription>>()
+  const add = Effect.fnUntraced(function* (group: string, offsets: ReadonlyArray<ShareOffset> | ClientError) {
+    const topics = new Set((isError(offsets) ? yield* offsets : offsets).map(({ topic }) => topic))
+    const deadLetterTopic = yield* findDeadLetterTopic(client, group, undefined)
+    found.set(
+      group,
+      Array.from(topics, (topic) => ({ group, topic, deadLetterTopic }))
+    )
+  })
+  const visit = (page: ByGroup<ReadonlyArray<ShareOffset>>) =>
+    merging(
+      Effect.forEach(page, ([group, offsets]) => ifAllowed(askingFirst(add(group, offsets)), undefined), {
+        concurrency: "unbounded"
+      })
+    )
+  yield* atCoordinators(client, groups, { call: shareOffsetsAt, visit })
+  return groups.flatMap((group) => found.get(group) ?? [])
 })
 
 const check = Effect.fnUntraced(function* (
@@ -73,12 +91,9 @@ const check = Effect.fnUntraced(function* (
   if (acls === undefined || options === undefined) return [UNCHECKED]
   const topics = (yield* listTopics(client)).map(({ name }) => name!)
   const { groups, isComplete } = yield* listReadableGroups(client, { onlyDescribable: true })
-  const read = yield* Effect.forEach(
-    groups.filter(({ groupType }) => groupType.toLowerCase() === "share"),
-    ({ groupId }) => ifAllowed(askingFirst(subscriptionsOf(client, groupId)), []),
-    { concurrency: 8 }
-  )
-  const found = exposuresOf({ topics, subscriptions: read.flat() }, [...acls, ...added], options)
+  const shareIds = groups.flatMap(({ groupId, groupType }) => (groupType.toLowerCase() === "share" ? groupId : []))
+  const subscriptions = yield* subscriptionsOf(client, shareIds)
+  const found = exposuresOf({ topics, subscriptions }, [...acls, ...added], options)
   const isWhole = isComplete && (yield* seesWhole(client, "topics")) && (yield* seesWhole(client, "groups"))
   return [
     ...found.map((exposure) => findingOf("warning", SENTENCES, { _tag: "jobs-exposed", ...exposure })),
