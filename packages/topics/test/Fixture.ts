@@ -3,7 +3,7 @@ import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
-import { Effect, Fiber, Layer, Logger, ManagedRuntime, Schema, Stream } from "effect"
+import { Effect, Fiber, Latch, Layer, Logger, ManagedRuntime, Schema, Stream } from "effect"
 import { afterAll, expect, onTestFinished } from "vitest"
 import { Topic, Topics } from "../src/index.ts"
 
@@ -15,7 +15,7 @@ export const orders = (count: number, from = 0) => range(count, from).map((id) =
 export const idsOf = (records: ReadonlyArray<{ value: Order }>) => records.map(({ value }) => value.id)
 export const sorted = (ids: ReadonlyArray<number>) => ids.toSorted((a, b) => a - b)
 export const until = (condition: () => unknown) =>
-  expect.poll(condition, { interval: 10, timeout: 60_000 }).toBeTruthy()
+  expect.poll(condition, { interval: 10, timeout: 6_000 }).toBeTruthy()
 
 /** Returns Apache Kafka under `npm run test:topics:kafka`, and otherwise a broker for this file. */
 export async function anyBroker(): Promise<{ brokers: ReadonlyArray<string> }> {
@@ -77,6 +77,13 @@ export async function setUp(
         .toSorted((a, b) => a.partition - b.partition)
         .map(({ offset }) => offset)
   }
+}
+
+/** Holds handlers. It opens before the consumers stop, also if the test fails. */
+export function makeGate() {
+  const gate = Latch.makeUnsafe()
+  onTestFinished(() => void gate.openUnsafe())
+  return gate
 }
 
 /** A handler that remembers its records. */

@@ -1,10 +1,10 @@
 import { deleteTopic, topicConfigs } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
-import { Cause, Data, Deferred, Effect, Latch, Schedule, Stream } from "effect"
+import { Cause, Data, Deferred, Effect, Schedule, Stream } from "effect"
 import { describe, expect, it } from "vitest"
 import { Topic, type TopicRecord } from "../src/index.ts"
-import { anyBroker, idsOf, type Order, orders, range, recorder, setUp, sorted, until } from "./Fixture.ts"
+import { anyBroker, idsOf, type Order, makeGate, orders, range, recorder, setUp, sorted, until } from "./Fixture.ts"
 
 const broker = await anyBroker()
 const once = Schedule.recurs(0)
@@ -20,7 +20,7 @@ const declining =
 /** Whether the group has two members, and waits for the first to give up a partition. */
 const isRevoking = (client: KafkaClient, group: string) =>
   client.send(ConsumerGroupDescribeApi, { groupIds: [group] }, ({ groups: [found] }) =>
-    found!.members.some(({ assignment }) => assignment.topicPartitions[0]?.partitions.length === 1)
+    found!.members.some(({ targetAssignment }) => targetAssignment.topicPartitions[0]?.partitions.length === 1)
   )
 
 describe("consume", () => {
@@ -41,7 +41,7 @@ describe("consume", () => {
   it("commits only what the handler has finished, while other partitions go on", async () => {
     const { Orders, group, run, start, committed } = await setUp(broker, 2)
     const sent = await run(Orders.sendAll(orders(100)))
-    const gate = Latch.makeUnsafe()
+    const gate = makeGate()
     start(
       Orders.consume(({ partition, offset }) => (partition === 0 && offset === 3 ? gate.await : Effect.void), { group })
     )
@@ -55,7 +55,7 @@ describe("consume", () => {
     const { Orders, group, run, start, committed } = await setUp(broker)
     await run(Orders.sendAll(orders(5)))
     const { records, handle } = ofOrders()
-    const gate = Latch.makeUnsafe()
+    const gate = makeGate()
     const consumer = start(
       Orders.consume((record) => Effect.andThen(handle(record), record.offset === 1 ? gate.await : Effect.void), {
         group
@@ -93,7 +93,7 @@ describe("consume", () => {
     const { Orders, group, run, start, instance, withClient } = await setUp(broker, 2)
     await run(Orders.sendAll(orders(200)))
     const [first, second] = [ofOrders(), ofOrders()]
-    const gate = Latch.makeUnsafe()
+    const gate = makeGate()
     const held = (record: TopicRecord<Order>) =>
       Effect.andThen(first.handle(record), record.offset === 9 ? gate.await : Effect.void)
     start(Orders.consume(held, { group }))
@@ -202,7 +202,7 @@ describe("a failing record", () => {
   it("lets the other partitions' handlers end, and commits them", async () => {
     const { Orders, group, run, start, committed } = await setUp(broker, 2)
     await run(Orders.sendAll(orders(40)))
-    const [began, gate] = [Deferred.makeUnsafe<void>(), Latch.makeUnsafe()]
+    const [began, gate] = [Deferred.makeUnsafe<void>(), makeGate()]
     const handle = ({ partition, offset }: TopicRecord<Order>) => {
       if (partition === 1) return Effect.andThen(Deferred.succeed(began, undefined), gate.await)
       return offset === 2 ? Effect.andThen(Deferred.await(began), Effect.fail(new Declined({ id: 0 }))) : Effect.void
