@@ -4,7 +4,7 @@ import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages
 import { Cause, Data, Deferred, Effect, Schedule, Stream } from "effect"
 import { describe, expect, it } from "vitest"
 import { Topic, type TopicRecord } from "../src/index.ts"
-import { anyBroker, idsOf, type Order, makeGate, orders, range, recorder, setUp, sorted, until } from "./Fixture.ts"
+import { anyBroker, idsOf, makeGate, type Order, orders, range, recorder, setUp, sorted, until } from "./Fixture.ts"
 
 const broker = await anyBroker()
 const once = Schedule.recurs(0)

@@ -41,16 +41,22 @@ describe("deleted records", () => {
     await run(Orders.sendAll(orders(4)))
     await deleteUpTo(test, 2)
     expect(idsOf(await all(Orders.stream()))).toEqual([2, 3])
-    expect((await failure(Stream.runDrain(Orders.stream({ from: { 0: 1 } })))).message).toMatch(/^Offsets 1 to 1 .* from offset 2/)
+    expect((await failure(Stream.runDrain(Orders.stream({ from: { 0: 1 } })))).message).toMatch(
+      /^Offsets 1 to 1 .* from offset 2/
+    )
   })
 })
 
 it("reads only committed transactions, and commits past their markers", async () => {
   const { name, Orders, group, start, all, committed } = await setUp(broker)
-  const producer = new Kafka({ brokers: [...broker.brokers], logLevel: logLevel.NOTHING }).producer({ transactionalId: name })
+  const producer = new Kafka({ brokers: [...broker.brokers], logLevel: logLevel.NOTHING }).producer({
+    transactionalId: name
+  })
   await producer.connect()
   onTestFinished(() => producer.disconnect())
-  for (const [order, end] of orders(3).map((one, at) => [one, (["abort", "commit", undefined] as const)[at]] as const)) {
+  for (const [order, end] of orders(3).map(
+    (one, at) => [one, (["abort", "commit", undefined] as const)[at]] as const
+  )) {
     const transaction = await producer.transaction()
     await transaction.send({ topic: name, messages: [{ value: JSON.stringify(order) }] })
     if (end !== undefined) await transaction[end]()
@@ -125,20 +131,40 @@ describe("spans", () => {
   function tracing() {
     const spans: Array<Tracer.Span> = []
     const tracer = Tracer.make({ span: (options) => spans[spans.push(new Tracer.NativeSpan(options)) - 1]! })
-    return { spans, traced: Effect.withTracer(tracer), named: (name: string) => spans.filter((span) => span.name === name) }
+    return {
+      spans,
+      traced: Effect.withTracer(tracer),
+      named: (name: string) => spans.filter((span) => span.name === name)
+    }
   }
 
   it("continue from send to the handler", async () => {
     const { name, Orders, group, run, start } = await setUp(broker)
     const { traced, named } = tracing()
     await run(traced(Effect.withSpan(Orders.send(orders(1)[0]!), "request")))
-    start(traced(Effect.withSpan(Orders.consume(() => Effect.withSpan(Effect.void, "charge"), { group }), "main")))
+    start(
+      traced(
+        Effect.withSpan(
+          Orders.consume(() => Effect.withSpan(Effect.void, "charge"), { group }),
+          "main"
+        )
+      )
+    )
     await until(() => named("charge").length > 0)
     const chain = ["request", `send ${name}`, `process ${name}`, "charge"].map((one) => named(one)[0]!)
-    expect(chain.slice(1).map(({ parent }) => Option.getOrThrow(parent).spanId)).toEqual(chain.slice(0, 3).map(({ spanId }) => spanId))
+    expect(chain.slice(1).map(({ parent }) => Option.getOrThrow(parent).spanId)).toEqual(
+      chain.slice(0, 3).map(({ spanId }) => spanId)
+    )
     expect(new Set(chain.map(({ traceId }) => traceId)).size).toBe(1)
-    const common = { "messaging.system": "kafka", "messaging.destination.name": name, "messaging.destination.partition.id": "0", "messaging.kafka.offset": 0 }
-    expect(chain.slice(1, 3).map(({ kind, attributes }) => ({ kind, ...Object.fromEntries(attributes) }))).toMatchObject([
+    const common = {
+      "messaging.system": "kafka",
+      "messaging.destination.name": name,
+      "messaging.destination.partition.id": "0",
+      "messaging.kafka.offset": 0
+    }
+    expect(
+      chain.slice(1, 3).map(({ kind, attributes }) => ({ kind, ...Object.fromEntries(attributes) }))
+    ).toMatchObject([
       { ...common, kind: "producer", "messaging.operation.type": "send" },
       { ...common, kind: "consumer", "messaging.operation.type": "process", "messaging.consumer.group.name": group }
     ])
@@ -150,13 +176,17 @@ describe("spans", () => {
     await run(traced(Effect.forEach(orders(2), (order) => Orders.send(order))))
     start(traced(Orders.consumeBatches(() => Effect.void, { group })))
     await until(() => named(`process ${name}`).length > 0)
-    expect(named(`process ${name}`)[0]!.links.map(({ span }) => span.spanId)).toEqual(named(`send ${name}`).map(({ spanId }) => spanId))
+    expect(named(`process ${name}`)[0]!.links.map(({ span }) => span.spanId)).toEqual(
+      named(`send ${name}`).map(({ spanId }) => spanId)
+    )
   })
 
   it("pass through a program without a tracer, which otherwise makes none", async () => {
     const [input, output] = [await setUp(broker), await setUp(broker)]
     const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`
-    await input.run(Effect.all([input.Orders.send(orders(1)[0]!, { headers: { traceparent } }), input.Orders.send(orders(1)[0]!)]))
+    await input.run(
+      Effect.all([input.Orders.send(orders(1)[0]!, { headers: { traceparent } }), input.Orders.send(orders(1)[0]!)])
+    )
     const forward = input.Orders.consume(({ value }) => output.Orders.send(value), { group: input.group })
     input.start(Effect.withSpan(forward, "main"))
     await expect.poll(input.committed).toEqual([2])
@@ -173,7 +203,9 @@ describe("Topics.layer", () => {
     const { records, handle } = ofOrders()
     const program = Effect.gen(function* () {
       const count = yield* roundTrip
-      const sleeping = Orders.consume((record) => Effect.andThen(handle(record), Effect.sleep("1 hour")), { group: "g" })
+      const sleeping = Orders.consume((record) => Effect.andThen(handle(record), Effect.sleep("1 hour")), {
+        group: "g"
+      })
       const fiber = yield* Effect.forkChild(sleeping)
       yield* Effect.promise(() => until(() => records.length > 0))
       yield* Fiber.interrupt(fiber)
@@ -192,7 +224,10 @@ describe("Topics.layer", () => {
   it.each([
     [{}, { code: "CONFIG", message: expect.stringContaining("Topics.layer(): its context has no embedded broker") }],
     [{ brokers: ["127.0.0.1:1"] }, { code: "BROKER", reason: { _tag: "connect-failed" } }],
-    [{ brokers: ["127.0.0.1:1"], tls: { ca: "x" } }, { code: "CONFIG", message: expect.stringContaining("Topics.layer(): the tls option") }]
+    [
+      { brokers: ["127.0.0.1:1"], tls: { ca: "x" } },
+      { code: "CONFIG", message: expect.stringContaining("Topics.layer(): the tls option") }
+    ]
   ])("fails with a TopicError for %j", async (options, error) => {
     const failure = await Effect.runPromise(Effect.flip(Effect.provide(roundTrip, Topics.layer(options))))
     expect(failure).toMatchObject({ _tag: "TopicError", ...error })
@@ -208,14 +243,22 @@ describe("a wrong argument", () => {
     [Orders.consume(handle, wrong({})), /consume\(\).*group/],
     [Orders.consume(handle, wrong({ groupId: "g" })), /groupId/],
     [Orders.consume(handle, { group: "g", retry: wrong({ attempts: 3 }) }), /retry must be a Schedule/],
-    [Orders.consume(handle, { group: "g", retry: Schedule.forever, deadLetter: "orders" }), /its own dead-letter topic/],
+    [
+      Orders.consume(handle, { group: "g", retry: Schedule.forever, deadLetter: "orders" }),
+      /its own dead-letter topic/
+    ],
     [Orders.consumeBatches(handle, { group: "g", size: 0 }), /size must be/],
     [Orders.send(orders(1)[0]!, { key: wrong(7) }), /key must be a string or a Uint8Array/],
-    [Topic.make("orders", Order, { key: ({ id }) => wrong(id) }).send(orders(1)[0]!), /key must be a string or a Uint8Array/],
+    [
+      Topic.make("orders", Order, { key: ({ id }) => wrong(id) }).send(orders(1)[0]!),
+      /key must be a string or a Uint8Array/
+    ],
     [Stream.runDrain(Orders.stream({ from: "latest" })), /always empty/],
     [Stream.runDrain(Orders.stream({ from: wrong(5) })), /from must be "earliest"/]
   ])("is a defect that names it (%#)", async (call, message) => {
-    const cause = await Effect.runPromise(Effect.flip(Effect.sandbox(Effect.provide(call, Topics.layer({ brokers: broker.brokers })))))
+    const cause = await Effect.runPromise(
+      Effect.flip(Effect.sandbox(Effect.provide(call, Topics.layer({ brokers: broker.brokers }))))
+    )
     expect(Cause.hasDies(cause)).toBe(true)
     expect(Cause.pretty(cause)).toMatch(message)
   })
