@@ -38,7 +38,10 @@ export const HEADINGS: Readonly<Record<string, string>> = {
   [BASELINE]: "Baseline",
   mirrormaker: "MirrorMaker 2",
   bullmq: "BullMQ",
-  "pg-boss": "pg-boss"
+  "pg-boss": "pg-boss",
+  platformatic: "Platformatic",
+  kafkajs: "KafkaJS",
+  confluent: "Confluent"
 }
 
 const LEGEND = `Each figure is the median of the rounds unless it is labeled as a mean. The minimum and the maximum are in parentheses.

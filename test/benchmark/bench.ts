@@ -31,6 +31,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["first-test", "firstTest.ts"],
   ["ticks", "ticks.ts"],
   ["tls", "tls.ts"],
+  ["topics", "topics.ts"],
   ["verifying", "verifying.ts"],
   ["failover", "../durability/clusterFailover.ts"],
   ["group-restart", "groupRestart.ts"],

@@ -212,6 +212,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     "java"
   ),
   step("queue-kafka", "npm run test:queue:kafka", "java"),
+  step("topics-kafka", "npm run test:topics:kafka", "java"),
   // With an even seed, `mirror` keeps running through the cutover.
   ...["4.4.0", "3.9.2", "2.8.2", "chronik", "2.1.1"].map((source, i) =>
     step(`mirror-${source}`, `npm run test:mirror:kafka -- --kafka ${source} --seed ${i + 1}`, "java")

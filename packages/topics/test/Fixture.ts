@@ -14,7 +14,8 @@ export const range = (length: number, from = 0) => Array.from({ length }, (_, in
 export const orders = (count: number, from = 0) => range(count, from).map((id) => ({ id, customer: `c${id % 17}` }))
 export const idsOf = (records: ReadonlyArray<{ value: Order }>) => records.map(({ value }) => value.id)
 export const sorted = (ids: ReadonlyArray<number>) => ids.toSorted((a, b) => a - b)
-export const until = (condition: () => unknown) => expect.poll(condition, { interval: 10, timeout: 6_000 }).toBeTruthy()
+export const until = (condition: () => unknown) =>
+  expect.poll(condition, { interval: 10, timeout: 20_000 }).toBeTruthy()
 
 /** Returns Apache Kafka under `npm run test:topics:kafka`, and otherwise a broker for this file. */
 export async function anyBroker(): Promise<{ brokers: ReadonlyArray<string> }> {

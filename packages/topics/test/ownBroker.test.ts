@@ -15,7 +15,7 @@ const ofOrders = recorder<TopicRecord<Order>>
 
 describe("deleted records", () => {
   const deleteUpTo = ({ name, withClient }: Awaited<ReturnType<typeof setUp>>, offset: number) =>
-    withClient((client) => deleteRecords(client, name, [{ partition: 0, offset }]))
+    withClient((client) => deleteRecords(client, name, 0, offset))
 
   it("are no error before a new group's start, but are one after it, also across a restart", async () => {
     const test = await setUp(broker)

@@ -19,7 +19,9 @@ import type * as Scope from "effect/Scope"
 import type { Consumer, JoinOptions } from "../api/Engine.ts"
 import { type ClaimParts, PartitionClaim } from "./Claims.ts"
 import { run } from "./Problems.ts"
-import { patiently, waitingText } from "./Waiting.ts"
+import { patiently, stillExisting, waitingText } from "./Waiting.ts"
+
+const IDLE_CHECK_MS = 2_000
 
 /** Dead letters wait for a person, so a new topic keeps them for ever. A topic that the user has named stays as it is. */
 const prepareDeadLetters = Effect.fnUntraced(function* (
@@ -99,7 +101,16 @@ export class GroupConsumer implements Consumer {
       }
       const parts: ClaimParts = { ...options, topicId, member, reader, onRelease }
       this.#member = member
+      // A group takes away the partitions of a deleted topic, so no fetch is left to notice the deletion.
+      const check = Effect.suspend(() =>
+        this.#claims.size > 0 ? Effect.void : stillExisting(client, parts, onWarning)
+      )
+      const watch = Effect.tapError(Effect.forever(Effect.delay(check, IDLE_CHECK_MS)), () =>
+        Effect.sync(() => member.leave())
+      )
+      const watching = yield* Effect.forkScoped(watch)
       yield* member.run
+      yield* watching.pollUnsafe() ?? Effect.void
     })
   }
 

@@ -1,11 +1,10 @@
 /** Reads a range of a topic without a group. Each partition's pages come in order, and the partitions take turns. */
 import { readOffsets, STABLE, START } from "@chronik-effect/client/admin/LogOffsets.ts"
-import { brokerError, type ClientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Range } from "@chronik-effect/client/consume/RangeRead.ts"
 import { Reader } from "@chronik-effect/client/consume/Reader.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
@@ -16,7 +15,7 @@ import type * as Scope from "effect/Scope"
 import type { Bound, Page, Problem, Scan, ScanOptions } from "../api/Engine.ts"
 import { pagesOf } from "./Pages.ts"
 import { CLOSED, run } from "./Problems.ts"
-import { patiently, waitingText } from "./Waiting.ts"
+import { stillExisting, waitingText } from "./Waiting.ts"
 
 type Failure = ClientError | Problem
 
@@ -86,9 +85,7 @@ const scanInto = Effect.fnUntraced(function* (
   let known = ranges.length
   const discover = Effect.gen(function* () {
     yield* Effect.sleep(DISCOVERY_MS)
-    const now = yield* patiently(ensureTopic(client, topic, { create: false }), topic, onWarning)
-    if (now.topicId !== topicId)
-      return yield* notRetriable(brokerError(ErrorCode.UNKNOWN_TOPIC_ID, `Topic ${topic}`, "it was deleted."))
+    const now = yield* stillExisting(client, { topic, topicId }, onWarning)
     for (; known < now.partitions.length; known++)
       yield* FiberSet.run(later, pump({ topic, topicId, partition: known, from: 0, end: Number.POSITIVE_INFINITY }))
   })
