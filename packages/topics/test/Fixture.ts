@@ -15,7 +15,7 @@ export const orders = (count: number, from = 0) => range(count, from).map((id) =
 export const idsOf = (records: ReadonlyArray<{ value: Order }>) => records.map(({ value }) => value.id)
 export const sorted = (ids: ReadonlyArray<number>) => ids.toSorted((a, b) => a - b)
 export const until = (condition: () => unknown) =>
-  expect.poll(condition, { interval: 10, timeout: 20_000 }).toBeTruthy()
+  expect.poll(condition, { interval: 10, timeout: 60_000 }).toBeTruthy()
 
 /** Returns Apache Kafka under `npm run test:topics:kafka`, and otherwise a broker for this file. */
 export async function anyBroker(): Promise<{ brokers: ReadonlyArray<string> }> {

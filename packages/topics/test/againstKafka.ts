@@ -14,7 +14,7 @@ const directory = mkdtempSync(join(tmpdir(), "chronik-topics-"))
 const settings = {
   "group.consumer.min.heartbeat.interval.ms": "200",
   "group.consumer.heartbeat.interval.ms": "200",
-  "offsets.topic.num.partitions": "3",
+  "offsets.topic.num.partitions": "3"
 }
 try {
   const kafka = await launchKafka({ directory, nodes, settings, jvm: LIGHT_JVM })

@@ -10,11 +10,17 @@ import { anyBroker, type Order, orders, range, setUp, sorted, until } from "./Fi
 
 const broker = await anyBroker()
 
-it("shares a group and its keys' partitions with a Java member, and nothing repeats", { tags: ["full"] }, async () => {
+it("shares a group and its keys' partitions with a Java member, and nothing repeats", {
+  tags: ["full", "java"]
+}, async () => {
   const { name, Orders, group, run, start } = await setUp(broker, 6)
   const handled: Array<Order & { by: string; partition: number }> = []
   const ours = () =>
-    start(Orders.consume(({ value, partition }) => Effect.sync(() => handled.push({ ...value, partition, by: "ours" })), { group }))
+    start(
+      Orders.consume(({ value, partition }) => Effect.sync(() => handled.push({ ...value, partition, by: "ours" })), {
+        group
+      })
+    )
   let sent = 0
   /** Keeps records coming until a member has handled a new one. */
   async function untilHandledBy(member: string) {

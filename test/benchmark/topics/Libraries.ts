@@ -18,7 +18,8 @@ export interface Library {
   readonly consume: (topic: string, group: string, handle: Handler) => Promise<() => Promise<unknown>>
 }
 
-export type Handler = { readonly one: (order: Order) => void } | { readonly all: (orders: ReadonlyArray<Order>) => void }
+export type Handler =
+  { readonly one: (order: Order) => void } | { readonly all: (orders: ReadonlyArray<Order>) => void }
 
 const encode = Schema.encodeSync(Schema.toCodecJson(Order))
 const decode = Schema.decodeUnknownSync(Schema.toCodecJson(Order))
@@ -47,14 +48,18 @@ async function ours(broker: string): Promise<Library> {
       const sender = Effect.gen(function* () {
         for (let order = next(); order !== undefined; order = next()) yield* topic.send(order)
       })
-      return runtime.runPromise(Effect.all(new Array(senders).fill(sender) as Array<typeof sender>, { concurrency: senders }))
+      return runtime.runPromise(
+        Effect.all(new Array(senders).fill(sender) as Array<typeof sender>, { concurrency: senders })
+      )
     },
     sendAll: (name, orders) => runtime.runPromise(topicOf(name).sendAll(orders)),
     consume: async (name, group, handle) => {
       const consumer =
         "one" in handle
           ? topicOf(name).consume(({ value }) => Effect.sync(() => handle.one(value)), { group })
-          : topicOf(name).consumeBatches((all) => Effect.sync(() => handle.all(all.map(({ value }) => value))), { group })
+          : topicOf(name).consumeBatches((all) => Effect.sync(() => handle.all(all.map(({ value }) => value))), {
+              group
+            })
       const fiber = runtime.runFork(Effect.tapError(consumer, Effect.logError))
       return () => runtime.runPromise(Fiber.interrupt(fiber))
     }
@@ -73,7 +78,13 @@ async function platformatic(broker: string): Promise<Library> {
     // It has no batches. Its fastest commit, on a timer, can include records that were not handled.
     consume: async (topic, groupId, handle) => {
       const consumer = new Consumer({ ...client, groupId, deserializers: stringDeserializers })
-      const stream = await consumer.consume({ topics: [topic], mode: "earliest", autocommit: 200, isolationLevel: 1, maxWaitTime: 500 })
+      const stream = await consumer.consume({
+        topics: [topic],
+        mode: "earliest",
+        autocommit: 200,
+        isolationLevel: 1,
+        maxWaitTime: 500
+      })
       stream.on("data", ({ value }) => ("one" in handle ? handle.one(orderOf(value)) : handle.all([orderOf(value)])))
       return () => consumer.close(true)
     }

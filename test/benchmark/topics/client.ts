@@ -27,7 +27,8 @@ async function serve(name: string, broker: string, project: string): Promise<voi
     const note = Buffer.alloc(bytes - FIELD_BYTES, "lorem ipsum ").toString()
     let [count, stop] = [0, async (): Promise<unknown> => undefined]
     const [startMs, start] = [performance.now(), process.cpuUsage()]
-    const isOver = (): boolean => count >= records || (count % 50 === 0 && performance.now() > startMs + 1_000 * seconds)
+    const isOver = (): boolean =>
+      count >= records || (count % 50 === 0 && performance.now() > startMs + 1_000 * seconds)
     const orderOf = (): Order => ({ id: count++, customer: `customer-${count % 5_000}`, amount: 12.5, note })
     if (load === "single") await library.sendEach(topic, SENDERS, () => (isOver() ? undefined : orderOf()))
     else if (load === "batches") {
@@ -44,7 +45,11 @@ async function serve(name: string, broker: string, project: string): Promise<voi
       await promise
     }
     const { user, system } = process.cpuUsage(start)
-    const figures: Figures = { count, perCpu: (1e6 * count) / (user + system), rate: (1e3 * count) / (performance.now() - startMs) }
+    const figures: Figures = {
+      count,
+      perCpu: (1e6 * count) / (user + system),
+      rate: (1e3 * count) / (performance.now() - startMs)
+    }
     await stop()
     process.send!(figures)
   })

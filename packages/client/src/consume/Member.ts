@@ -74,6 +74,13 @@ export class Member {
     this.#dispatch()
   }
 
+  /** Gives up all work and all commits, and makes `run` fail. */
+  fail(error: ClientError): void {
+    this.#failure ??= error
+    this.#machine.lost()
+    this.leave()
+  }
+
   /** Ends when the member has left. If it fails, the work on all partitions has ended too. */
   readonly run: Effect.Effect<void, ClientError> = Effect.gen({ self: this }, function* () {
     for (;;) {
@@ -133,11 +140,8 @@ export class Member {
     machine.failed(nowMs, isStale)
     if (MEMBERSHIP_LOST.has(error.code) || (mayRecover && nowMs >= (this.#giveUpAtMs ?? Number.POSITIVE_INFINITY))) {
       this.#options.onNotice({ _tag: "Lost", error, uncommitted: machine.lost() })
-    } else if (!mayRecover) {
-      this.#failure ??= error
-      machine.lost()
-      machine.leave()
-    } else if (this.#noticeAtMs === undefined) this.#noticeAtMs = nowMs + NOTICE_INTERVAL_MS
+    } else if (!mayRecover) this.fail(error)
+    else if (this.#noticeAtMs === undefined) this.#noticeAtMs = nowMs + NOTICE_INTERVAL_MS
     else if (nowMs >= this.#noticeAtMs) {
       this.#noticeAtMs = nowMs + 6 * NOTICE_INTERVAL_MS
       this.#options.onNotice({ _tag: "Waiting", error })

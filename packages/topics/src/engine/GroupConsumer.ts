@@ -105,12 +105,9 @@ export class GroupConsumer implements Consumer {
       const check = Effect.suspend(() =>
         this.#claims.size > 0 ? Effect.void : stillExisting(client, parts, onWarning)
       )
-      const watch = Effect.tapError(Effect.forever(Effect.delay(check, IDLE_CHECK_MS)), () =>
-        Effect.sync(() => member.leave())
-      )
-      const watching = yield* Effect.forkScoped(watch)
+      const watch = Effect.forever(Effect.delay(check, IDLE_CHECK_MS))
+      yield* Effect.forkScoped(Effect.catch(watch, (error) => Effect.sync(() => member.fail(error))))
       yield* member.run
-      yield* watching.pollUnsafe() ?? Effect.void
     })
   }
 
