@@ -5,13 +5,14 @@
  */
 import { listTopics, topicConfigs } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { type Acks, makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import type { Acks } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { ask, balanced, makeTopic, statusOf, untilHealthy } from "../durability/cluster/Cluster.ts"
 import { compareDisks } from "../durability/cluster/Disks.ts"
 import { clusterFailover } from "../durability/clusterFailover.ts"
 import { NODES, Nodes } from "../support/cluster/Nodes.ts"
+import { makeProducer } from "../support/Producer.ts"
 import { readPartition } from "../support/readPartition.ts"
 
 const PATIENCE_MS = 120_000

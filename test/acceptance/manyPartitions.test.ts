@@ -2,11 +2,11 @@
 import { readFileSync } from "node:fs"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { SOURCE_LAUNCHER } from "../support/Launcher.ts"
+import { makeProducer } from "../support/Producer.ts"
 
 const TOPICS = 100
 const PARTITIONS = 100

@@ -2,11 +2,11 @@
 import { rmSync } from "node:fs"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect, Fiber } from "effect"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { commandLine } from "../support/CommandLine.ts"
+import { makeProducer } from "../support/Producer.ts"
 import { eventually } from "../support/Until.ts"
 
 vi.setConfig({ testTimeout: 180_000 })

@@ -10,9 +10,9 @@ import { readFileSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { BrokerProcess } from "../support/BrokerProcess.ts"
+import { makeProducer } from "../support/Producer.ts"
 
 const RECORDS_A_BATCH = 1_000
 const RECORD_BYTES = 100

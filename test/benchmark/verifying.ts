@@ -8,9 +8,9 @@ import { execFileSync } from "node:child_process"
 import { rmSync } from "node:fs"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { makeProducer } from "../support/Producer.ts"
 import { compileGenerators, preciseCpuMs } from "./Host.ts"
 
 const MIB = 1024 * 1024

@@ -2,7 +2,6 @@ import { boundsAt, everyBound, requireEnds } from "@chronik-effect/client/admin/
 import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { TopicPages } from "@chronik-effect/client/consume/TopicPages.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -15,6 +14,7 @@ import { Effect } from "effect"
 import { CompressionTypes, Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it } from "vitest"
 import { commandLine } from "../../../test/support/CommandLine.ts"
+import { makeProducer } from "../../../test/support/Producer.ts"
 import { limitedSource } from "../../transfer/test/mirror/LimitedSource.ts"
 
 const broker = await startBroker({ schemaRegistry: true })

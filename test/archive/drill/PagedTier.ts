@@ -1,10 +1,10 @@
 /** A tiered topic with enough extents for a page. The first cluster writes it, and all later ones inherit it. */
 import assert from "node:assert/strict"
 import { setTimeout as pause } from "node:timers/promises"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { LARGE_BYTES } from "@chronik-effect/core/archive/MergePlan.ts"
 import { Effect } from "effect"
+import { makeProducer } from "../../support/Producer.ts"
 import { readPartition } from "../../support/ReadRecords.ts"
 import { lastConsistentPoint, withStore } from "./ConsistentPoint.ts"
 import { type DrillCluster, USER } from "./DrillCluster.ts"

@@ -5,10 +5,10 @@
 import { closeSync, existsSync, globSync, openSync, readSync, rmSync, statSync, writeSync } from "node:fs"
 import { dirname } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Effect } from "effect"
 import type { Nodes } from "../../support/cluster/Nodes.ts"
+import { makeProducer } from "../../support/Producer.ts"
 import { ask, makeTopic, untilHealthy } from "./Cluster.ts"
 import type { Fault } from "./Faults.ts"
 

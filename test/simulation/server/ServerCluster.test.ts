@@ -1,9 +1,9 @@
 /** A smoke test of real nodes in the simulator. */
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect, Exit } from "effect"
 import { expect, it } from "vitest"
+import { makeProducer } from "../../support/Producer.ts"
 import { readPartition } from "../../support/ReadRecords.ts"
 import { drawOptions } from "../kernel/DrawOptions.ts"
 import { Kernel } from "../kernel/Kernel.ts"

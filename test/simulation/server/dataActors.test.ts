@@ -5,7 +5,6 @@
 
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
@@ -19,6 +18,7 @@ import type { PartitionMessage, PartitionSignal } from "@chronik-effect/server/r
 import type { ReplicatorMessage } from "@chronik-effect/server/replication/Replicator.ts"
 import { Context, Deferred, Effect, Exit } from "effect"
 import { expect, it, vi } from "vitest"
+import { makeProducer } from "../../support/Producer.ts"
 import { actorOf } from "./NodeActors.ts"
 import { expectExit, inCluster, inputsOf, plant, startOn } from "./PlantedDefects.ts"
 import type { ServerNode } from "./ServerNode.ts"

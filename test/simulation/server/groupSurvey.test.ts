@@ -1,9 +1,10 @@
 /** Which logs a node's survey of its groups reads. */
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { makeGroupSurvey, type TopicSurvey } from "@chronik-effect/server/progress/GroupSurvey.ts"
 import { Context, Effect } from "effect"
 import { expect, it } from "vitest"
+import { makeProducer } from "../../support/Producer.ts"
 import { TOPIC, withTopic } from "../cost/Everyday.ts"
 import type { Scene } from "./scenes/Scene.ts"
 

@@ -6,7 +6,7 @@
 
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { type Acks, makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import type { Acks } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SPARE_MS } from "@chronik-effect/core/node/Pacing.ts"
 import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
@@ -18,6 +18,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, type Scope } from "effect"
 import { describe, expect, it } from "vitest"
 import { countCalls } from "../../support/CallCount.ts"
+import { makeProducer } from "../../support/Producer.ts"
 import { startOn } from "./PlantedDefects.ts"
 import { playScene, type Scene } from "./scenes/Scene.ts"
 

@@ -1,9 +1,9 @@
 /** A tiered topic frees the disks of all its replicas, even after they have filled up. */
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { expect, test } from "vitest"
+import { makeProducer } from "../../support/Producer.ts"
 import { LOCATION, SimObjectStore } from "./archive/SimObjectStore.ts"
 import { diskProblemAt } from "./HealthyMajority.ts"
 import { WAL } from "./ServerNode.ts"

@@ -49,22 +49,34 @@ export function withLineAdvice(error: unknown, line: Uint8Array, form: InputForm
   return usage([...error.lines, ONE_LINE])
 }
 
-/** Parses a line. `place` identifies the line in error messages. */
-export function recordOfLine(line: Uint8Array, form: InputFormat, place: string): PartitionedRecord {
+/** Parses a line. `place` returns its name for an error message. */
+export function recordOfLine(line: Uint8Array, form: InputFormat, place: () => string): PartitionedRecord {
   if (form.json) {
     const invalid = (reason: string) =>
-      usage(`${place} is not a valid JSON record: ${reason}. A record looks like {"key":"a","value":"b"}.`)
+      usage(`${place()} is not a valid JSON record: ${reason}. A record looks like {"key":"a","value":"b"}.`)
     const record = recordOfJson(line, invalid, form.encoding?.parts)
+    if (form.key === null && form.headers.length === 0) return record
     return { ...record, key: record.key ?? form.key, headers: [...form.headers, ...(record.headers ?? [])] }
   }
-  if (form.keySeparator === undefined) return recordOf(form.key, line, form)
-  const at = Buffer.from(line.buffer, line.byteOffset, line.length).indexOf(form.keySeparator)
+  const { keySeparator } = form
+  if (keySeparator === undefined) return recordOf(form.key, line, form)
+  const at = indexOf(line, keySeparator)
   if (at < 0) {
     throw usage(
-      `${place} has no key: it does not contain the --key-separator "${Buffer.from(form.keySeparator).toString()}".`
+      `${place()} has no key: it does not contain the --key-separator "${Buffer.from(keySeparator).toString()}".`
     )
   }
-  return recordOf(line.subarray(0, at), line.subarray(at + form.keySeparator.length), form)
+  return recordOf(line.subarray(0, at), line.subarray(at + keySeparator.length), form)
+}
+
+/** Keys are short, so this is faster than a call of `Buffer.indexOf`. */
+function indexOf(line: Uint8Array, part: Uint8Array): number {
+  for (let at = 0; at + part.length <= line.length; at++) {
+    let equal = 0
+    while (equal < part.length && line[at + equal] === part[equal]) equal++
+    if (equal === part.length) return at
+  }
+  return -1
 }
 
 export const recordOf = (key: Uint8Array | null, value: Uint8Array, form: InputFormat): PartitionedRecord => ({
@@ -87,7 +99,7 @@ export function lineCleaner(
   name: string,
   form: InputFormat,
   warn: (message: string) => void
-): (line: Uint8Array, number: number) => Uint8Array {
+): (line: Uint8Array, number: number, isPlain: boolean) => Uint8Array {
   const isParsed =
     form.json || form.keySeparator !== undefined || form.tombstones || form.encoding?.parts.includes("value") === true
   const hasMark = (line: Uint8Array) => line[0] === 0xef && line[1] === 0xbb && line[2] === 0xbf
@@ -98,7 +110,8 @@ export function lineCleaner(
   ])
   let dropsCr = false
   let opensJson = false
-  return (given, number) => {
+  return (given, number, isPlain) => {
+    if (isPlain && number > 2) return given
     let line = given
     if (number === 1) {
       if (
@@ -124,39 +137,58 @@ export function lineCleaner(
   }
 }
 
-/** Splits the chunks of a stream at newlines. `end` yields the text after the last newline. */
+const LF = 0x0a
+const MARK = Uint8Array.of(0xef, 0xbb, 0xbf)
+
+/** Splits the pieces of a stream at newlines. */
 export class Lines {
-  #rest: Uint8Array = new Uint8Array(0)
-  #count = 0
+  /** The number of the line that `next` has returned last. */
+  count = 0
+  /** Whether the lines that wait are UTF-8 without a CR or a byte-order mark. */
+  arePlain = false
+  #bytes: Buffer = Buffer.alloc(0)
+  #buffer: ArrayBufferLike = this.#bytes.buffer
+  #byteOffset = 0
+  #from = 0
+  #hasEnded = false
   readonly #bytesMax: number
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
   }
 
-  get count(): number {
-    return this.#count
+  push(piece: Buffer): void {
+    const rest = this.#bytes.subarray(this.#from)
+    const bytes = rest.length === 0 ? piece : Buffer.concat([rest, piece])
+    const complete = bytes.subarray(0, bytes.lastIndexOf(LF) + 1)
+    this.arePlain = !complete.includes(CR) && !complete.includes(MARK) && isUtf8(complete)
+    this.#bytes = bytes
+    this.#buffer = bytes.buffer
+    this.#byteOffset = bytes.byteOffset
+    this.#from = 0
   }
 
-  *push(chunk: Uint8Array): Generator<Uint8Array> {
-    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
-    let from = 0
-    for (let end = bytes.indexOf(0x0a); end >= 0; end = bytes.indexOf(0x0a, from)) {
-      this.#count++
-      yield bytes.subarray(from, end)
-      from = end + 1
-    }
-    this.#rest = bytes.subarray(from)
-    if (this.#rest.length > this.#bytesMax) {
+  /** Makes the text after the last newline a line. */
+  end(): void {
+    this.#hasEnded = true
+    this.arePlain = false
+  }
+
+  /** Returns undefined if no complete line is left. */
+  next(): Uint8Array | undefined {
+    const from = this.#from
+    const { length } = this.#bytes
+    const found = from < length ? this.#bytes.indexOf(LF, from) : -1
+    if (found < 0 && length - from > this.#bytesMax) {
       throw usage(
-        `Line ${this.#count + 1} is longer than ${this.#bytesMax} bytes. Use --whole to send a file as one record.`
+        `Line ${this.count + 1} is longer than ${this.#bytesMax} bytes. Use --whole to send a file as one record.`
       )
     }
-  }
-
-  *end(): Generator<Uint8Array> {
-    if (this.#rest.length === 0) return
-    this.#count++
-    yield this.#rest
+    if (found < 0 && !(this.#hasEnded && from < length)) return undefined
+    const end = found < 0 ? length : found
+    this.count++
+    this.#from = end + 1
+    // A view that is no Buffer is cheaper to make, and so are its own views.
+    return new Uint8Array(this.#buffer, this.#byteOffset + from, end - from)
   }
 }

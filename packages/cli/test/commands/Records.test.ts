@@ -130,7 +130,7 @@ describe("produce --json --file", () => {
 describe("a line as a record", () => {
   const form: InputFormat = { json: false, keySeparator: Buffer.from(":"), key: null, headers: [], tombstones: true }
   const read = (line: string) => {
-    const { key, value } = recordOfLine(Buffer.from(line), form, "Line 1")
+    const { key, value } = recordOfLine(Buffer.from(line), form, () => "Line 1")
     return [key, value].map((bytes) => (bytes === null || bytes === undefined ? null : Buffer.from(bytes).toString()))
   }
   it("has a key up to the first separator, and is a tombstone without a value", () => {
@@ -143,10 +143,15 @@ describe("a line as a record", () => {
     for (let size = 1; size <= text.length; size++) {
       const lines = new Lines(100)
       const found: Array<string> = []
-      for (let at = 0; at < text.length; at += size) {
-        for (const line of lines.push(text.subarray(at, at + size))) found.push(Buffer.from(line).toString())
+      const drain = (): void => {
+        for (let line = lines.next(); line !== undefined; line = lines.next()) found.push(Buffer.from(line).toString())
       }
-      for (const line of lines.end()) found.push(Buffer.from(line).toString())
+      for (let at = 0; at < text.length; at += size) {
+        lines.push(text.subarray(at, at + size))
+        drain()
+      }
+      lines.end()
+      drain()
       expect(found).toEqual(["one", "", "three\r", "four"])
     }
   })

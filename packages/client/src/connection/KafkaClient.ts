@@ -206,6 +206,11 @@ export class KafkaClient {
     this.pool.askAnother()
   }
 
+  /** Adds what `retry` adds to an error, for a caller that retries by itself. */
+  annotate(error: ClientError): ClientError {
+    return this.withPrincipal(error)
+  }
+
   /** Makes a denial name this client's principal. */
   protected readonly withPrincipal = (error: ClientError): ClientError =>
     withLacks(error, this.principal, lacksOf(error))

@@ -10,7 +10,6 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { onGroup, onTopic } from "@chronik-effect/core/security/Denial.ts"
-import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { alterConfigs, describeConfigs, describeConfigsAt } from "../admin/ConfigAdmin.ts"
@@ -22,7 +21,7 @@ import { type CreatedTopic, createTopic, type NewTopic, topicConfigs } from "../
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { retrying } from "../connection/Retry.ts"
-import { makeProducer } from "../produce/Produce.ts"
+import { BatchingProducer } from "../produce/BatchingProducer.ts"
 import { makeShareConsumer } from "../share/ShareConsumer.ts"
 import { recover } from "../share/ShareSession.ts"
 import { isProbe } from "./JobHeaders.ts"
@@ -301,8 +300,8 @@ export const ensureRetryTopic = Effect.fnUntraced(function* (
     recover(onError),
     Effect.forkScoped
   )
-  const producer = yield* makeProducer(client)
-  const probe = producer.send(name, 0, [{ value: null, timestamp: yield* Clock.currentTimeMillis }])
+  const producer = new BatchingProducer(client, yield* Effect.scope, { idempotent: false })
+  const probe = producer.send(name, { value: null }, { partition: 0, create: false })
   yield* retrying(client.timeoutMs, () =>
     Effect.flatMap(hasStarted, (has) => (has ? Effect.void : Effect.andThen(probe, Effect.fail(problem))))
   )

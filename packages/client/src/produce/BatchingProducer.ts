@@ -21,7 +21,7 @@ import * as Fiber from "effect/Fiber"
 import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
 import { explainDenial } from "../admin/Denials.ts"
-import { type ClientError, clientError, lacksOf, withLacks } from "../connection/ClientError.ts"
+import { type ClientError, clientError } from "../connection/ClientError.ts"
 import { keyOf } from "../connection/ClientOptions.ts"
 import { type KafkaClient, noLeader, type Placements } from "../connection/KafkaClient.ts"
 import { notPlaced } from "../connection/Leaders.ts"
@@ -52,6 +52,8 @@ export interface ProducerOptions {
   readonly batchBytesMax?: number
   /** The rejections after which a batch is sent again in parts, so that only the cause fails. Default: both. */
   readonly splits?: ReadonlyArray<Extract<Verdict, "too large" | "invalid">>
+  /** Whether to go by the client's cached metadata until a write fails. For a caller that has just looked up its topic. */
+  readonly reusesMetadata?: boolean
   /** Default: 64 MiB. */
   readonly recordBytesMax?: number
 }
@@ -112,6 +114,7 @@ export class BatchingProducer {
       acks: options.acks ?? -1,
       jobs: options.jobs ?? false,
       beforeWrite: options.beforeWrite,
+      reusesMetadata: options.reusesMetadata ?? false,
       withdrawals: this.withdrawals,
       lastWrites: new WeakMap(),
       moment: () => this.#moment(),
@@ -237,7 +240,7 @@ export class BatchingProducer {
         records[at]!.settle(Exit.succeed({ partition, offset: baseOffset < 0 ? -1 : baseOffset + at, appendTimeMs }))
       return
     }
-    const result = Exit.fail(withLacks(outcome.error, this.#client.principal, lacksOf(outcome.error)))
+    const result = Exit.fail(this.#client.annotate(outcome.error))
     for (const pending of records) pending.settle(result, outcome._tag === "Failed" && outcome.mayBeStored)
   }
 

@@ -19,6 +19,7 @@ export interface LookupHost {
   readonly client: KafkaClient
   readonly withdrawals: Withdrawals
   readonly jobs: boolean
+  readonly reusesMetadata: boolean
   readonly beforeWrite: BeforeWrite | undefined
   readonly moment: () => Moment
   readonly changed: () => void
@@ -31,7 +32,9 @@ export const lookUp = Effect.fnUntraced(function* (host: LookupHost, routes: Rea
   const shared = routes.length > 1 ? yield* Effect.result(host.client.metadata(names)) : undefined
   // After a failure, each topic's own lookup retries, and reports the error.
   const topics = shared?._tag === "Success" ? topicsOf(shared.success) : undefined
-  const one = (route: Route) => lookUpOne(host, route, topics?.get(route.name))
+  const cached = ({ name, isDoubtful, metadata }: Route): TopicMetadata | undefined =>
+    host.reusesMetadata && !(isDoubtful && metadata) ? host.client.cachedPlacements([name])?.topics[0] : undefined
+  const one = (route: Route) => lookUpOne(host, route, topics?.get(route.name) ?? cached(route))
   yield* Effect.forEach(routes, one, { concurrency: "unbounded", discard: true })
 })
 

@@ -3,9 +3,12 @@ import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ProduceApi, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
+import * as Effect from "effect/Effect"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
-import type { Role } from "../connection/Silence.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { atEveryLeader, type Place } from "../connection/Leaders.ts"
+import { CurrentRole, type Role } from "../connection/Silence.ts"
 import { type Acks, type Appended, appendedOf, type ProduceTarget } from "./Produce.ts"
 
 /** A request takes no further batch once it has this size. */
@@ -63,6 +66,27 @@ export function writeBatches(
     done(resultsOf(batches, response, version >= TOPIC_IDS_FROM_VERSION))
   }
   connection.submit(parts, id, timeoutMs, { received, failed, role })
+}
+
+/**
+ * Writes ready-made batches with acks=all, in one request per leader. A retry repeats a batch unchanged. It takes at most
+ * one batch per partition, and the caller limits their size.
+ */
+export function produceBatches(
+  client: KafkaClient,
+  batches: ReadonlyArray<Addressed>
+): Effect.Effect<ReadonlyArray<Appended>, ClientError> {
+  const keyOf = ({ topic, partition }: Place): string => `${partition} ${topic}`
+  const byPlace = new Map(batches.map((batch) => [keyOf(batch), batch]))
+  const call = (connection: Connection, led: ReadonlyArray<Place>): Effect.Effect<Results> =>
+    CurrentRole.use((role) =>
+      Effect.callback((resume) => {
+        const own = led.map((place) => byPlace.get(keyOf(place))!)
+        const delivery = { acks: -1, timeoutMs: client.timeoutMs, role } as const
+        writeBatches(connection, own, delivery, (results) => resume(Effect.succeed(results)))
+      })
+    )
+  return atEveryLeader(client, batches, { call })
 }
 
 type Entry = ProduceResponse["responses"][number]["partitionResponses"][number]

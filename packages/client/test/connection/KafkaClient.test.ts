@@ -11,12 +11,12 @@ import { type Connect, connectSocket } from "@chronik-effect/platform/net/NetCli
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import { describe, expect, it } from "vitest"
+import { makeProducer } from "../../../../test/support/Producer.ts"
 import { readPartition } from "../../../../test/support/ReadRecords.ts"
 import { listOffset } from "../../src/admin/TopicAdmin.ts"
 import { parseBootstrap } from "../../src/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "../../src/connection/KafkaClient.ts"
 import { TopicPages } from "../../src/consume/TopicPages.ts"
-import { makeProducer } from "../../src/produce/Produce.ts"
 import { type Asked, startFakeBroker } from "../FakeBroker.ts"
 
 const APIS = [ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, InitProducerIdApi]

@@ -8,7 +8,7 @@ import { Clock, Effect, Exit, Fiber, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { makeKafkaClient } from "../../src/connection/KafkaClient.ts"
-import { makeProducer } from "../../src/produce/Produce.ts"
+import { BatchingProducer } from "../../src/produce/BatchingProducer.ts"
 import { WITHDRAWN } from "../../src/produce/Withdrawals.ts"
 import { startFakeBroker } from "../FakeBroker.ts"
 
@@ -94,13 +94,14 @@ it("does not write a batch that was withdrawn while it was held", async () => {
   const t = await setUp(token)
   await t.run(t.client.placement("jobs"))
   await t.skip(500_000)
-  let isWanted = true
-  const draft = { take: () => [{ value: null }], isWanted: () => isWanted }
-  const sent = t.run(Effect.flatMap(makeProducer(t.client), (producer) => Effect.flip(producer.send("jobs", 0, draft))))
+  const { promise: sent, resolve: settle } = Promise.withResolvers()
+  const pending = { record: { value: null }, key: null, bytes: 1, isWithdrawn: false, settle }
+  const producer = new BatchingProducer(t.client, t.client.scope, { idempotent: false, reusesMetadata: true })
+  await t.run(Effect.map(Effect.context(), (context) => producer.enqueue("jobs", pending, context)))
   await expect.poll(() => token.mock.calls.length, { interval: 1 }).toBe(2)
-  isWanted = false
+  pending.isWithdrawn = true
   next.resolve("2")
-  expect((await sent).message).toBe(WITHDRAWN.message)
+  expect(await sent).toEqual(Exit.fail(WITHDRAWN))
   expect(t.log).toEqual([login("1"), "jobs", login("2")])
 })
 

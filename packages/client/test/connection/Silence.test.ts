@@ -11,11 +11,11 @@ import * as Batch from "@chronik-effect/core/record/RecordBatch.ts"
 import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Effect, type Scope } from "effect"
 import { describe, expect, it } from "vitest"
+import { makeProducer } from "../../../../test/support/Producer.ts"
 import type { Connection } from "../../src/connection/Connection.ts"
 import type { KafkaClient } from "../../src/connection/KafkaClient.ts"
 import { asLeader, inRole } from "../../src/connection/Silence.ts"
 import { BatchingProducer } from "../../src/produce/BatchingProducer.ts"
-import { makeProducer } from "../../src/produce/Produce.ts"
 import { BROKERS, ledBy, NOW_MS, on, type Played, play, requestsOf } from "../MemoryCluster.ts"
 
 const FROZEN = Number.POSITIVE_INFINITY

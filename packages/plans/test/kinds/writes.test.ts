@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, describe, expect, it } from "vitest"
 import { commandLine, type Printed } from "../../../../test/support/CommandLine.ts"
+import { countRequests } from "../../../../test/support/RequestCount.ts"
 import { fileWith } from "../apply/Files.ts"
 
 const broker = await startBroker({ schemaRegistry: true })
@@ -152,6 +153,25 @@ it("a write says so if the registry cannot be asked", async () => {
 it("an admin call that fails halfway says which partitions have their records", async () => {
   const topic = await newTopic({ "max.message.bytes": "1000" })
   const records = ["a", "b".repeat(2_000), "c"].map((value, partition) => ({ value, partition }))
-  await expect(admin.produce({ topic, records })).rejects.toThrow(/TOO_LARGE.* were written: 0\..* were not sent: 2\.$/)
-  expect(await stored(topic)).toEqual([["a"], [], []])
+  await expect(admin.produce({ topic, records })).rejects.toThrow(
+    /TOO_LARGE.* were written: 0, 2\..* were not written: 1\.$/
+  )
+  expect(await stored(topic)).toEqual([["a"], [], ["c"]])
+})
+
+it.each<[string, (topic: string, records: Array<{ key: string; value: string }>) => Promise<unknown>]>([
+  ["the command", (topic, records) => produce(topic, records)],
+  ["the admin call", (topic, records) => admin.produce({ topic, records })]
+])("%s sends as many requests for 50 partitions as for 2", async (_, write) => {
+  const records = Array.from({ length: 500 }, (_, at) => ({ key: `key-${at}`, value: "a" }))
+  const requestsFor = async (partitions: number): Promise<number> => {
+    const topic = `written-${names++}`
+    await admin.createTopic({ topic, partitions })
+    const count = await countRequests(() => write(topic, records))
+    expect(await Array.fromAsync(admin.records({ topic }))).toHaveLength(records.length)
+    return count
+  }
+  await requestsFor(2)
+  const few = await requestsFor(2)
+  expect([few > 0, await requestsFor(50)]).toEqual([true, few])
 })

@@ -2,11 +2,11 @@
 
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { addPartitions, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { Deferred, Effect, Schema, type Scope, Stream, type Tracer } from "effect"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { describe, expect, it } from "vitest"
+import { makeProducer } from "../../../../test/support/Producer.ts"
 import { JobQueue } from "../../src/effect.ts"
 import { connectQueue, type Job, RejectJob } from "../../src/index.ts"
 import { anyBroker, forever, range, setUp } from "./Fixture.ts"

@@ -8,11 +8,11 @@ import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics
 import { topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { deleteGroupAndRetries } from "@chronik-effect/client/letters/GroupDeletion.ts"
 import { listJobs } from "@chronik-effect/client/letters/JobList.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { appendSkip } from "@chronik-effect/testkit/operations/ClockJobs.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
+import { makeProducer } from "../../../../test/support/Producer.ts"
 import { anyBroker, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

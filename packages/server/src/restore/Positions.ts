@@ -4,22 +4,21 @@
  */
 
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
+import { type Outgoing, sendAll } from "@chronik-effect/client/produce/SendAll.ts"
 import { endOffsetOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
-import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import type { GroupRecord } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import { type EncodedRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
-import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { OFFSETS_TOPIC, REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { encodeDeliveryState } from "@chronik-effect/core/share/DeliveryState.ts"
 import { forEachKeyedRecord, type GroupPosition } from "@chronik-effect/transfer/import/ArchivedGroups.ts"
 import type { Losses } from "@chronik-effect/transfer/import/Losses.ts"
 import type { Point } from "@chronik-effect/transfer/import/Point.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { Array as Arrays, Clock, Effect } from "effect"
-import { BATCH_OVERHEAD_BYTES, bytesOf } from "../coordinator/CoordinatorLog.ts"
+import { Clock, Effect } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 
 const recordOf = (position: GroupPosition, image: MetadataImage, nowMs: number): GroupRecord => {
@@ -35,24 +34,8 @@ const recordOf = (position: GroupPosition, image: MetadataImage, nowMs: number):
   return { _tag: "SharePartition", groupId, topicId, partition, value }
 }
 
-const append = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  topic: TopicImage,
-  partition: number,
-  records: ReadonlyArray<EncodedRecord>
-) {
-  const { maxMessageBytes, segmentBytes } = topicSettings(topic, (yield* MetadataStore).brokerConfig())
-  const largest = records.reduce((most, record) => Math.max(most, bytesOf(record)), 1)
-  const perBatch = Math.max(1, Math.floor((Math.min(maxMessageBytes, segmentBytes) - BATCH_OVERHEAD_BYTES) / largest))
-  const producer = yield* makeProducer(client)
-  const timestamp = yield* Clock.currentTimeMillis
-  for (const batch of Arrays.chunksOf(records, perBatch))
-    yield* producer.send(
-      topic.name,
-      partition,
-      batch.map((record) => ({ ...record, timestamp }))
-    )
-})
+const append = (client: KafkaClient, topic: string, records: ReadonlyArray<Outgoing>) =>
+  sendAll(new BatchingProducer(client, client.scope, { idempotent: false }), topic, records, () => 0)
 
 export const restoreGroups = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -67,8 +50,11 @@ export const restoreGroups = Effect.fnUntraced(function* (
       epoch === undefined ? [] : [{ _tag: "ConsumerGroupMetadata", groupId, value: { epoch, metadataHash: 0 } }]
   )
   const records = [...groups, ...positions.map((position) => recordOf(position, image, nowMs))]
-  const byPartition = Map.groupBy(records, ({ groupId }) => coordinatorPartition(groupId, topic.partitions.length))
-  for (const [partition, own] of byPartition) yield* append(client, topic, partition, own.map(encodeGroupRecord))
+  const placed = records.map((record) => ({
+    ...encodeGroupRecord(record),
+    partition: coordinatorPartition(record.groupId, topic.partitions.length)
+  }))
+  yield* append(client, topic.name, placed)
 })
 
 /** Without this, the job queue would offer dead letters again that were already redriven. */
@@ -92,6 +78,6 @@ export const restoreRedrives = Effect.fnUntraced(function* (
       if (newIds.has(topicId)) records.set(key, { key: utf8Bytes(key), value: end })
     }
     yield* forEachKeyedRecord(store, timeline, catalog, topic, visit, losses)
-    yield* append(client, image.topic(topic.name)!, 0, [...records.values()])
+    yield* append(client, topic.name, [...records.values()])
   }
 })

@@ -1,10 +1,10 @@
 /** Operator actions, through the admin port of a real node. */
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { ask, call } from "../../../../test/support/AdminPort.ts"
+import { makeProducer } from "../../../../test/support/Producer.ts"
 import { ANY_PORT, startNode } from "../../../../test/support/Site.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
 

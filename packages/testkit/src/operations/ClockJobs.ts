@@ -7,7 +7,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { waitingIn } from "@chronik-effect/client/jobs/GroupTopics.ts"
 import { skipRecord } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { CLOCK_PARTITION, retryTopicOf, STAY_MS, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
@@ -54,11 +54,11 @@ export async function settleJobs(harness: Harness): Promise<void> {
 
 /** Shortens the waits in a wait topic, and returns the offset of the skip. */
 export const appendSkip = Effect.fnUntraced(function* (client: KafkaClient, topic: string, ms: number) {
-  const producer = yield* makeProducer(client, { idempotent: true })
-  const { baseOffset } = yield* producer.send(topic, CLOCK_PARTITION, [skipRecord(ms)])
+  const producer = new BatchingProducer(client, client.scope)
+  const { offset } = yield* producer.send(topic, skipRecord(ms), { partition: CLOCK_PARTITION, create: false })
   // A wait that begins in the skip's millisecond would be shortened too.
   yield* Effect.sleep(2)
-  return baseOffset
+  return offset
 })
 
 /** Returns whether a connected client moves the topic's jobs, or will. It evicts killed movers, which would delay that. */

@@ -1,5 +1,5 @@
 /**
- * Writes the records of one partition so that record N of the backup gets offset N, and compares a partition with its
+ * Writes the records of each partition so that record N of the backup gets offset N, and compares a partition with its
  * backup.
  *
  * Because record N has offset N, the partition's end offset shows where to resume. However, a request from a killed
@@ -11,7 +11,8 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
-import { type ProduceTarget, produceLane } from "@chronik-effect/client/produce/Produce.ts"
+import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
+import { produceBatches } from "@chronik-effect/client/produce/ProduceRequests.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
@@ -22,7 +23,7 @@ import { TransferError } from "../errors/TransferError.ts"
 import { type ImportTarget, importBatches } from "../import/Importer.ts"
 import { type Pace, UNPACED } from "../import/Pacing.ts"
 import { openBatchFile, RecordCursor } from "./BatchFile.ts"
-import { fetchBatches } from "./FetchBatches.ts"
+import { CONCURRENCY, fetchBatches } from "./FetchBatches.ts"
 import { sha256Of } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 import type { VerifiedPartition } from "./Verify.ts"
@@ -30,7 +31,10 @@ import type { VerifiedPartition } from "./Verify.ts"
 /** The maximum batch size before compression. A larger record gets its own batch. */
 const BATCH_BYTES_MAX = 1_000_000
 const SEQUENCES = 2 ** 31
-const ACKS_ALL = -1
+/** The limits of the partitions that are produced together: their open files, and the bytes that they read at a time. */
+const PAGE_PARTITIONS_MAX = 128
+const PAGE_BYTES_MAX = 32 * 1024 * 1024
+const READ_BYTES_MAX = PAGE_BYTES_MAX / CONCURRENCY
 
 /** Returns a producer id in [2^52, 2^53), far from the ids that clusters allocate upward from 0. */
 const producerIdOf = (target: ProduceTarget, saved: VerifiedPartition): number =>
@@ -57,40 +61,44 @@ const fillBatch = Effect.fnUntraced(function* (
   return { codec, next }
 })
 
-/** Fails if the batch does not get the offset, although it is stored by then. */
-const produceAt = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  target: ProduceTarget,
-  bytes: Uint8Array,
-  offset: number,
-  progress: Progress
-): Effect.fn.Return<void, ClientError | TransferError> {
-  const { topic, partition } = target
-  const { baseOffset: storedOffset } = yield* client.atLeader(topic, partition, (connection) =>
-    Effect.flatMap(produceLane(connection, target, ACKS_ALL, client.timeoutMs), (lane) => lane.produce(bytes))
-  )
-  if (storedOffset === offset) return
-  progress.isResumable = false
-  return yield* new TransferError({ _tag: "other-producer-writing", topic, partition, offset, storedOffset })
-})
+/** A partition, and the offset at which its restore continues. */
+export interface Remainder<Target extends ProduceTarget = ProduceTarget> {
+  readonly target: Target
+  readonly saved: VerifiedPartition
+  readonly offset: number
+}
 
-/** Imports the records if the target has a source, and otherwise produces them. */
-export const writePartition = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  target: ProduceTarget | ImportTarget,
-  saved: VerifiedPartition,
-  offset: number,
-  progress: Progress,
-  messageBytesMax: number = BATCH_BYTES_MAX,
-  pace: Pace = UNPACED
-): Effect.fn.Return<void, ClientError | TransferError, Scope.Scope> {
+export interface Writing {
+  readonly progress: Progress
+  readonly messageBytesMax?: number
+  readonly pace?: Pace
+}
+
+interface ReadyBatch extends ProduceTarget {
+  readonly bytes: Uint8Array
+  readonly offset: number
+  readonly count: number
+}
+
+type Failure = ClientError | TransferError
+
+/** Returns an effect that builds the partition's next batch, or returns undefined after the last one. */
+const batchesOf = Effect.fnUntraced(function* (
+  { target, saved, offset }: Remainder,
+  { progress, messageBytesMax = BATCH_BYTES_MAX, pace = UNPACED }: Writing
+): Effect.fn.Return<Effect.Effect<ReadyBatch | undefined, Failure>, never, Scope.Scope> {
   progress.advance(offset)
-  if (offset === saved.records) return
+  if (offset === saved.records) return Effect.undefined
   const cursor = new RecordCursor(yield* openBatchFile(saved.file, "read"), saved.startOffset)
   yield* cursor.skipTo(offset)
   const producerId = producerIdOf(target, saved)
   const builder = new BatchBuilder()
-  for (let record = cursor.next() ?? (yield* cursor.more()); record !== undefined;) {
+  let record = cursor.next() ?? (yield* cursor.more())
+  return Effect.gen(function* () {
+    if (record === undefined) {
+      if (cursor.index + 1 === saved.records) return undefined
+      return yield* new TransferError({ _tag: "backup-changed", path: saved.file.path })
+    }
     const baseOffset = cursor.index
     const { codec, next } = yield* fillBatch(builder, cursor, record, Math.min(messageBytesMax, BATCH_BYTES_MAX))
     record = next
@@ -98,15 +106,68 @@ export const writePartition = Effect.fnUntraced(function* (
       "source" in target ? { baseOffset } : { producerId, producerEpoch: 0, baseSequence: baseOffset % SEQUENCES }
     const bytes = builder.finish({ codec, compress, ...place })
     yield* pace(bytes.length)
-    yield* "source" in target
-      ? importBatches(client, target, [bytes], { offset: baseOffset, endOffset: baseOffset + builder.count })
-      : produceAt(client, target, bytes, baseOffset, progress)
-    progress.advance(builder.count)
+    return { ...target, bytes, offset: baseOffset, count: builder.count }
+  })
+})
+
+/** Fills the partitions of a closed topic. An import request has one partition. */
+export function importPartitions(
+  client: KafkaClient,
+  remainders: ReadonlyArray<Remainder<ImportTarget>>,
+  writing: Writing
+): Effect.Effect<void, Failure> {
+  const fill = Effect.fnUntraced(function* (remainder: Remainder<ImportTarget>) {
+    const next = yield* batchesOf(remainder, writing)
+    for (let batch = yield* next; batch !== undefined; batch = yield* next) {
+      const { bytes, offset, count } = batch
+      yield* importBatches(client, remainder.target, [bytes], { offset, endOffset: offset + count })
+      writing.progress.advance(count)
+    }
+  }, Effect.scoped)
+  return Effect.forEach(remainders, fill, { concurrency: CONCURRENCY, discard: true })
+}
+
+function pagesOf(remainders: ReadonlyArray<Remainder>): ReadonlyArray<ReadonlyArray<Remainder>> {
+  const pages: Array<Array<Remainder>> = []
+  let bytes = Number.POSITIVE_INFINITY
+  for (const remainder of remainders) {
+    const own = Math.min(remainder.saved.bytes ?? READ_BYTES_MAX, READ_BYTES_MAX)
+    if (bytes + own > PAGE_BYTES_MAX || pages.at(-1)!.length === PAGE_PARTITIONS_MAX) {
+      pages.push([])
+      bytes = 0
+    }
+    bytes += own
+    pages.at(-1)!.push(remainder)
   }
-  if (cursor.index + 1 !== saved.records) {
-    return yield* Effect.fail(new TransferError({ _tag: "backup-changed", path: saved.file.path }))
-  }
-}, Effect.scoped)
+  return pages
+}
+
+/**
+ * Fills the partitions of an open topic, with the next batch of many of them in one request per leader. Fails if a batch
+ * does not get its offset, although it is stored by then.
+ */
+export function producePartitions(
+  client: KafkaClient,
+  remainders: ReadonlyArray<Remainder>,
+  writing: Writing
+): Effect.Effect<void, Failure> {
+  const { progress } = writing
+  const fill = Effect.fnUntraced(function* (page: ReadonlyArray<Remainder>) {
+    const sources = yield* Effect.forEach(page, (one) => batchesOf(one, writing), { concurrency: CONCURRENCY })
+    const next = Effect.map(Effect.all(sources, { concurrency: CONCURRENCY }), (all) => all.flatMap((one) => one ?? []))
+    for (let batches = yield* next; batches.length > 0; batches = yield* next) {
+      for (const [at, { baseOffset: storedOffset }] of (yield* produceBatches(client, batches)).entries()) {
+        const { topic, partition, offset, count } = batches[at]!
+        if (storedOffset !== offset) {
+          progress.isResumable = false
+          return yield* new TransferError({ _tag: "other-producer-writing", topic, partition, offset, storedOffset })
+        }
+        progress.advance(count)
+      }
+    }
+  }, Effect.scoped)
+  return Effect.forEach(pagesOf(remainders), fill, { discard: true })
+}
 
 /** Counts the records in [startOffset, endOffset) of the partition. Returns undefined if one differs from the backup's. */
 export const countEqual = Effect.fnUntraced(function* (

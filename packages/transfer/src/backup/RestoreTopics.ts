@@ -22,12 +22,11 @@ import { setImportSources } from "../import/ImportState.ts"
 import { makePace, UNPACED } from "../import/Pacing.ts"
 import type { Configs } from "../import/TopicRequests.ts"
 import { beginImports, closeTopic, importObstacle } from "./ClosedTopics.ts"
-import { CONCURRENCY } from "./FetchBatches.ts"
 import type { Progress } from "./Progress.ts"
 import { beginRestore, duringRestore, finishRestore } from "./RestoreConfigs.ts"
 import { restoreMarks } from "./RestoreMarks.ts"
 import { limitsRecords, newTopic, type Review, substituteFor, type TopicPlan } from "./RestorePlan.ts"
-import { writePartition } from "./RestoreRecords.ts"
+import { importPartitions, producePartitions } from "./RestoreRecords.ts"
 import type { PlannedGroups } from "./RestoreSteps.ts"
 
 type Failure = ClientError | TransferError
@@ -107,13 +106,16 @@ const writeTopic = Effect.fnUntraced(function* (
   const bytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
   const isPaced = canOffload && hasTier(plan.configs) && (yield* isChronik(client))
   const pace = isPaced ? makePace(client, { topic, topicId }, progress.warn) : UNPACED
-  const target = { topic, topicId, ...(!isOpen(plan) && { source }) }
-  yield* Effect.forEach(
-    plan.partitions,
-    (saved, partition) =>
-      writePartition(client, { ...target, partition }, saved, restored[partition]!, progress, bytesMax, pace),
-    { concurrency: CONCURRENCY, discard: true }
-  )
+  const remainders = <Extra extends object>(extra: Extra) =>
+    plan.partitions.map((saved, partition) => ({
+      target: { topic, topicId, partition, ...extra },
+      saved,
+      offset: restored[partition]!
+    }))
+  const writing = { progress, messageBytesMax: bytesMax, pace }
+  yield* isOpen(plan)
+    ? producePartitions(client, remainders({}), writing)
+    : importPartitions(client, remainders({ source }), writing)
 })
 
 /** After any other error, each further topic might only wait for its own timeout. */

@@ -14,7 +14,7 @@ import { onImports } from "../../../../test/support/PrivateFaults.ts"
 import { readPartition } from "../../../../test/support/ReadRecords.ts"
 import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
 import { sha256Of } from "../../src/backup/Manifest.ts"
-import { writePartition } from "../../src/backup/RestoreRecords.ts"
+import { producePartitions } from "../../src/backup/RestoreRecords.ts"
 import { completeManifest, verifyTopics } from "../../src/backup/Verify.ts"
 import {
   backedUp,
@@ -239,6 +239,19 @@ describe("restore", () => {
     })
   })
 
+  it("produces to all partitions of an open topic in one request", async () => {
+    await create(source, "wide", {}, 20)
+    for (let partition = 0; partition < 20; partition++)
+      await write(source, "wide", [record(`${partition}`)], partition)
+    expect(await backup("wide")).toMatchObject({ code: 0 })
+    const cluster = await startRestricted()
+    const versionOf = vi.spyOn(Connection.prototype, "versionOf")
+    expect(await commandLine("restore", join(folder, "wide"), "-b", cluster.bootstrap)).toMatchObject({ code: 0 })
+    expect(versionOf.mock.calls.filter(([{ name }]) => name === "Produce")).toHaveLength(1)
+    for (const partition of [0, 19])
+      expect(await contentOf(cluster, "wide", partition)).toEqual(await contentOf(source, "wide", partition))
+  })
+
   it("stores the request of a killed run only once, and notices another producer", async () => {
     const progress = new TerminalProgress({ isTerminal: false, print: () => undefined }, true)
     const directory = join(folder, "intact")
@@ -248,7 +261,11 @@ describe("restore", () => {
     const writeFromStart = (topic: string) =>
       on(target, (client) =>
         Effect.flatMap(client.placement(topic), ({ topicId }) =>
-          writePartition(client, { topic, topicId, partition: 0 }, saved!.partitions[0]!, 0, progress)
+          producePartitions(
+            client,
+            [{ target: { topic, topicId, partition: 0 }, saved: saved!.partitions[0]!, offset: 0 }],
+            { progress }
+          )
         )
       )
     for (const topic of ["late", "raced"]) await create(target, topic)

@@ -1,10 +1,10 @@
 import { createTopic, deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
 import { onImports } from "../../../../test/support/PrivateFaults.ts"
+import { makeProducer } from "../../../../test/support/Producer.ts"
 import { compare } from "../../src/mirror/records/Compare.ts"
 import { Throttle } from "../../src/mirror/records/LogReader.ts"
 import { contents, cutOver, expectSame, mirrorOnce, startMirror, write } from "./Commands.ts"
@@ -24,9 +24,12 @@ const valuesHere = async () =>
   )
 
 it("keeps the offsets and contents of all codecs, from a log that starts inside a batch", async () => {
-  const producer = await run(makeProducer(await pair.connect(pair.source), { idempotent: true }))
+  const client = await pair.connect(pair.source)
   const record = { timestamp: Date.now(), key: null, value: Buffer.from("v"), headers: [{ key: "h", value: null }] }
-  for (const codec of [Codec.NONE, ...Object.values(Codec)]) await run(producer.send("t", 0, [record, record], codec))
+  for (const codec of [Codec.NONE, ...Object.values(Codec)]) {
+    const producer = await run(makeProducer(client, { idempotent: true, codec }))
+    await run(producer.send("t", 0, [record, record]))
+  }
   await deleteBelow(pair.source, 3)
   await using running = startMirror(await pair.open())
   await running.caughtUp()

@@ -1,12 +1,12 @@
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type FetchFrom, fetchOnce } from "@chronik-effect/client/consume/Fetch.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
+import { makeProducer } from "../../../../test/support/Producer.ts"
 import { until } from "../../../../test/support/Until.ts"
 import { fetchMerged } from "../../src/mirror/records/MergedFetch.ts"
 

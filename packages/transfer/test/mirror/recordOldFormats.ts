@@ -7,11 +7,11 @@ import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { fetchOnce } from "@chronik-effect/client/consume/Fetch.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import { distribution, kafkaJars } from "../../../../test/kafka/Jars.ts"
 import { freeNodePorts, LIGHT_JVM, launchKafka } from "../../../../test/kafka/Launcher.ts"
+import { makeProducer } from "../../../../test/support/Producer.ts"
 
 const STAGES = [
   ["0.9.0", "CreateTime"],
@@ -55,7 +55,7 @@ const record = Effect.fnUntraced(function* (client: KafkaClient, topic: string, 
         value: bytesOf(values[i]!),
         timestamp: Date.now() - i
       }))
-      yield* producer.send(topic, 0, records, codec)
+      yield* (yield* makeProducer(client, { codec })).send(topic, 0, records)
     }
   }
   if (isCompacted) {

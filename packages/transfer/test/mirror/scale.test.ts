@@ -2,11 +2,11 @@
 
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { type Acl, Operation, PatternType, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
+import { makeProducer } from "../../../../test/support/Producer.ts"
 import { readHistories } from "../../src/mirror/cutover/Tails.ts"
 import { chooseFence } from "../../src/mirror/fence/FencePlan.ts"
 import { fatesOf } from "../../src/mirror/fence/Revocations.ts"

@@ -11,11 +11,11 @@ import {
   waitTopicOf
 } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { ensureWaitTopic } from "@chronik-effect/client/jobs/TopicSetup.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import type { Play, Scene } from "../scenes/Scene.ts"
 import { type Fault, type Kind, MoverFleet } from "./MoverFleet.ts"

@@ -2,12 +2,12 @@
 
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { LEADER_THROTTLED_RATE } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Context, Effect } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
+import { makeProducer } from "../../../support/Producer.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
 import { EPOCH_MS } from "../SimProcess.ts"

@@ -1,11 +1,11 @@
 /** Scenarios in which a node returns with an empty disk under its old id. */
 
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ClusterBootstrap } from "@chronik-effect/server/cluster/ClusterBootstrap.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import { whyNotConverged } from "../ServerConvergence.ts"
 import type { Play, Scene } from "./Scene.ts"
 

@@ -1,9 +1,9 @@
 /** Scenarios for what the clients of other nodes notice when one node fails. */
 
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Effect } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const TOPIC = "t"

@@ -1,7 +1,7 @@
 /** Scenarios for a node that stays unreliable or slow, while a producer keeps writing. */
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import { EPOCH_MS } from "../SimProcess.ts"
 import type { Play, Scene } from "./Scene.ts"
 import { SHIPPED } from "./slowHosts.ts"

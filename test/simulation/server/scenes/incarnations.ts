@@ -5,9 +5,9 @@
 
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const TOPIC = "t"

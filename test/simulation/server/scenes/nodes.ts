@@ -1,7 +1,7 @@
 /** Scenarios for nodes that fail and restart, and for appends that wait. */
 import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import type { Left } from "../ServerNode.ts"
 import type { Play, Scene } from "./Scene.ts"
 

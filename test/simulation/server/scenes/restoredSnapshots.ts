@@ -1,12 +1,12 @@
 /** A node comes back from a snapshot of its running volume, and has forgotten what it acknowledged since. */
 
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { readWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { listSaved } from "@chronik-effect/server/replication/SavedFiles.ts"
 import { Context, Effect } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import { falseAlarm } from "../RestoredSnapshots.ts"
 import { whyNotConverged } from "../ServerConvergence.ts"
 import { imageAt } from "../ServerWiping.ts"

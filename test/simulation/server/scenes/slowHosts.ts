@@ -2,10 +2,10 @@
 
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect, Exit } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import type { Play, Scene } from "./Scene.ts"
 import { Writer } from "./Writer.ts"
 

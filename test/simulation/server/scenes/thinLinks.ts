@@ -1,7 +1,7 @@
 /** Scenarios for flow control (rules 43 to 45). Node 3 receives through a thin link, and the other nodes lead. */
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import { imageAt } from "../ServerWiping.ts"
 import { EPOCH_MS } from "../SimProcess.ts"
 import type { Play, Scene } from "./Scene.ts"

@@ -1,11 +1,11 @@
 /** A partition has lost the majority of its replicas, and an operator requests an unclean election. */
 
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const TOPIC = "t"

@@ -1,10 +1,10 @@
 /** A scenario with the topic `TIERED`. All checks of `ArchiveWatch` and `TierWatch` apply to it. */
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
+import { makeProducer } from "../../../support/Producer.ts"
 import { type ArchiveScene, archiveScene } from "../archive/ArchiveScene.ts"
 import { RecordHistory } from "../RecordHistory.ts"
 import { EPOCH_MS } from "../SimProcess.ts"

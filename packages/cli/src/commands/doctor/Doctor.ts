@@ -15,7 +15,7 @@ import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/health
 import { groupHealth } from "@chronik-effect/client/health/GroupHealth.ts"
 import { checkExposure } from "@chronik-effect/client/jobs/ExposureCheck.ts"
 import { readPage } from "@chronik-effect/client/jobs/Pages.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { withCauses } from "@chronik-effect/core/conditions/Causes.ts"
 import { importReasons } from "@chronik-effect/core/conditions/ClusterConditions.ts"
 import { type Condition, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
@@ -165,13 +165,13 @@ const roundTrip = (client: KafkaClient, isDryRun: boolean): Effect.Effect<Readon
     yield* Admin.createTopic(client, { name, partitions: 1, configs }, isDryRun)
     if (isDryRun) return []
     const visit = Effect.gen(function* () {
-      const producer = yield* makeProducer(client)
+      const producer = new BatchingProducer(client, client.scope, { idempotent: false })
       const before = Date.now()
-      const { baseOffset, logAppendTimeMs } = yield* producer.send(name, 0, [{ value: new Uint8Array([1]) }])
+      const { offset, appendTimeMs } = yield* producer.send(name, { value: new Uint8Array([1]) }, { create: false })
       const took = Date.now() - before
-      const read = yield* readPage(client, { topic: name, partition: 0, from: baseOffset, end: baseOffset + 1 })
+      const read = yield* readPage(client, { topic: name, partition: 0, from: offset, end: offset + 1 })
       if (read.records.length !== 1) return [checked("problem", { _tag: "record-unreadable" })]
-      const brokerAheadMs = Math.round(logAppendTimeMs - before - took / 2)
+      const brokerAheadMs = Math.round(appendTimeMs - before - took / 2)
       const written = checked("ok", { _tag: "record-read-back", writeMs: took })
       return Math.abs(brokerAheadMs) < CLOCK_MS_MAX
         ? [written]

@@ -54,6 +54,7 @@ function namedClient(side: Side, options: KafkaClientOptions, scope: Scope.Scope
   class NamedClient extends KafkaClient {
     override retry: KafkaClient["retry"] = (attempt) =>
       super.retry((tries) => withName(Effect.mapError(attempt(tries), this.withPrincipal)))
+    override annotate: KafkaClient["annotate"] = (error) => named(side, super.annotate(error))
     override metadata: KafkaClient["metadata"] = (...all) =>
       Effect.tap(withName(super.metadata(...all)), () => Effect.sync(() => reached.add(side)))
     override leaderAddress: KafkaClient["leaderAddress"] = (...all) => withName(super.leaderAddress(...all))

@@ -3,53 +3,29 @@
  * command exits.
  */
 
-import { createReadStream, existsSync, statSync } from "node:fs"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { type Acks, makeProducer } from "@chronik-effect/client/produce/Produce.ts"
-import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Acks } from "@chronik-effect/client/produce/Produce.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { command, flagText } from "@chronik-effect/core/text/Command.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { makeSpreadTombstones } from "@chronik-effect/plans/kinds/Tombstones.ts"
-import {
-  makeWriteChecks,
-  suspectsOf,
-  type WriteAllowances,
-  type WriteRejection
-} from "@chronik-effect/plans/kinds/WriteChecks.ts"
+import { makeWriteChecks, type WriteAllowances, type WriteRejection } from "@chronik-effect/plans/kinds/WriteChecks.ts"
 import { rulesOnce, type Written } from "@chronik-effect/plans/kinds/WriteTarget.ts"
-import { readWholeStream } from "@chronik-effect/platform/files/WholeFile.ts"
-import { fileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
 import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import * as NodeStream from "@effect/platform-node/NodeStream"
 import * as Effect from "effect/Effect"
-import * as Stream from "effect/Stream"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet, warnIfOverridden } from "../../args/Flags.ts"
 import { warnAboutFindings } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { encodingOf } from "../../records/ProduceEncoding.ts"
-import {
-  type InputFormat,
-  isSkipped,
-  Lines,
-  lineCleaner,
-  recordOf,
-  recordOfLine,
-  withLineAdvice
-} from "../../records/RecordInput.ts"
-import type { PartitionedRecord } from "../../records/RecordJson.ts"
+import type { InputFormat } from "../../records/RecordInput.ts"
 import { printDryRun } from "../../render/dryRun.ts"
+import { type Chunk, checkFiles, forEachChunk, highestPartition, STDIN } from "./Chunks.ts"
 import { findOrCreate, openTopic, previewTopic, registryOf } from "./OpenTopic.ts"
-import { firstBatchLimit, sendRecords } from "./SendRecords.ts"
-
-const LINE_BYTES_MAX = 64 * 1024 * 1024
-/** No broker takes more by default, even compressed. */
-const WHOLE_BYTES_MAX = 128 * 1024 * 1024
-const STDIN = "-"
+import { makeSendRecords } from "./SendRecords.ts"
 
 const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
 const bytesOf = (text: string | undefined): Uint8Array | undefined =>
@@ -84,78 +60,6 @@ function inputFormatOf(parsed: Parsed): InputFormat {
   }
 }
 
-interface Chunk {
-  readonly records: ReadonlyArray<PartitionedRecord>
-  /** The end of the chunk, for messages: "line 7 of FILE". */
-  readonly end: string
-}
-
-/**
- * Reads the records of one source in chunks, so that input of any length needs little memory. It uses Node's streams,
- * because `FileSystem` cannot read standard input.
- */
-function chunksOf(path: string, whole: boolean, form: InputFormat, onWarning = warn): Stream.Stream<Chunk, CliFailure> {
-  const name = path === STDIN ? "standard input" : path
-  const open = () => (path === STDIN ? process.stdin : createReadStream(path))
-  const onError = (error: unknown): CliFailure => fileFailure("read", name, error)
-  const encode = form.encoding?.encode ?? ((record: PartitionedRecord) => record)
-  if (whole) {
-    const chunkOf = (value: Uint8Array) =>
-      Effect.try({
-        try: () => ({ records: [encode(recordOf(form.key, value, form), name)], end: name }),
-        catch: asFailure
-      })
-    const value = Effect.tryPromise({ try: () => readWholeStream(open(), WHOLE_BYTES_MAX), catch: onError })
-    return Stream.fromEffect(Effect.flatMap(value, chunkOf))
-  }
-  const bytes = NodeStream.fromReadable({ evaluate: open, onError })
-  const lines = new Lines(LINE_BYTES_MAX)
-  const clean = lineCleaner(name, form, onWarning)
-  const parse = (found: Iterable<Uint8Array>): Chunk => {
-    const records: Array<PartitionedRecord> = []
-    for (const given of found) {
-      const line = clean(given, lines.count)
-      if (isSkipped(line, form)) continue
-      const place = `${lines.count} of ${name}`
-      try {
-        records.push(encode(recordOfLine(line, form, `Line ${place}`), `line ${place}`))
-      } catch (error) {
-        throw withLineAdvice(error, line, form)
-      }
-    }
-    return { records, end: `line ${lines.count} of ${name}` }
-  }
-  const read = (found: Iterable<Uint8Array>) => Effect.try({ try: () => parse(found), catch: asFailure })
-  return Stream.concat(
-    Stream.mapEffect(bytes, (piece) => read(lines.push(piece))),
-    Stream.fromEffect(read(lines.end()))
-  )
-}
-
-const highestPartition = (records: ReadonlyArray<PartitionedRecord>): number =>
-  records.reduce((highest, { partition = 0 }) => Math.max(highest, partition), 0)
-
-/** What decides whether the topic can take all records of the files. */
-interface Survey {
-  readonly highest: number
-  readonly suspects: ReadonlyArray<Written>
-}
-
-/** Parses and encodes JSON files before anything is written. Pipes are skipped, because they cannot be read twice. */
-const checkFiles = (paths: ReadonlyArray<string>, form: InputFormat): Effect.Effect<Survey, CliFailure> =>
-  Stream.fromIterable(paths.filter((path) => path !== STDIN && !path.startsWith("/dev/") && isFile(path))).pipe(
-    Stream.flatMap((path) => chunksOf(path, false, form, () => {})),
-    Stream.runFold(
-      (): Survey => ({ highest: 0, suspects: [] }),
-      ({ highest, suspects }, { records }) => ({
-        highest: Math.max(highest, highestPartition(records)),
-        suspects: suspectsOf([...suspects, ...records])
-      })
-    )
-  )
-
-const isFile = (path: string): boolean => existsSync(path) && statSync(path).isFile()
-
 /** The progress of a run. */
 interface Progress {
   written: number
@@ -163,25 +67,13 @@ interface Progress {
   upTo: string
   /** Records that were sent, but whose chunk is not acknowledged completely. */
   inFlight: number
-  /** The attempts to send a batch of that chunk, except those that a broker has definitely rejected. */
-  attempts: number
+  /** Whether a broker has stored any of those, or may have. */
+  isPartial: boolean
 }
 
-/** A broker returns these errors only before it appends a batch. */
-const REJECTION =
-  /^((MESSAGE|RECORD_LIST)_TOO_LARGE|INVALID_(RECORD|TIMESTAMP|TOPIC_EXCEPTION)|TOPIC_AUTHORIZATION_FAILED|NOT_ENOUGH_REPLICAS)$/
-
-const watching =
-  (progress: Progress) =>
-  <A>(attempt: Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> => {
-    progress.attempts++
-    const discount = ({ code }: ClientError) => REJECTION.test(errorName(code)) && progress.attempts--
-    return Effect.tapError(attempt, (error) => Effect.sync(() => discount(error)))
-  }
-
-const describeProgress = ({ written, upTo, inFlight, attempts }: Progress, topic: string): string =>
+const describeProgress = ({ written, upTo, inFlight, isPartial }: Progress, topic: string): string =>
   `${plural(written, "record")} written to ${topic}${written === 0 ? "" : `, up to and including ${upTo}`}.` +
-  (attempts === 0 ? "" : ` The next ${plural(inFlight, "record")} may have been written, in part or in full.`)
+  (isPartial ? ` The next ${plural(inFlight, "record")} may have been written, in part or in full.` : "")
 
 /** The protocol has no request that only validates records. */
 const UNCHECKED = {
@@ -236,9 +128,8 @@ export async function produce(parsed: Parsed): Promise<number> {
   const warnOnce = makeWarnOnce()
   const form = { ...format, encoding: await encodingOf(parsed, warnOnce) }
   const isChecked = (form.json || form.encoding !== undefined) && !whole
-  const { highest, suspects } = await Effect.runPromise(checkFiles(isChecked ? sources : [], form))
-  const progress: Progress = { written: 0, upTo: "", inFlight: 0, attempts: 0 }
-  const watch = watching(progress)
+  const { highest, suspects, kept } = await Effect.runPromise(checkFiles(isChecked ? sources : [], form))
+  const progress: Progress = { written: 0, upTo: "", inFlight: 0, isPartial: false }
   await withClient(
     parsed,
     (client) =>
@@ -251,14 +142,12 @@ export async function produce(parsed: Parsed): Promise<number> {
         if (partition !== undefined && partition >= partitions) return yield* noPartition(topic, partition, partitions)
         if (highest >= partitions) yield* requirePartition(recount, topic, highest)
         const target = { topic, partitions, partition, rules: yield* rulesOnce(client, topic) }
-        const sender = isDryRun
+        const onWritten = (): void => {
+          progress.isPartial = true
+        }
+        const send = isDryRun
           ? undefined
-          : {
-              ...target,
-              warnOnce,
-              producer: yield* makeProducer(client, { acks, codec, idempotent: acks === -1, watch }),
-              batchBytesMax: yield* firstBatchLimit(client, topic, acks)
-            }
+          : yield* makeSendRecords(client, { ...target, acks, codec, warnOnce, onWritten })
         const checks = yield* makeWriteChecks({
           ...target,
           ...allowancesOf(parsed),
@@ -275,11 +164,20 @@ export async function produce(parsed: Parsed): Promise<number> {
           progress.inFlight = records.length
           if (partition !== undefined && records.some((one) => (one.partition ?? partition) !== partition))
             warnOnce('--partition has no effect on the records that have a "partition" field.')
-          if (sender !== undefined) for (const slice of yield* spread(records)) yield* sendRecords(sender, slice)
+          if (send !== undefined) for (const slice of yield* spread(records)) yield* send(slice)
           warnAboutFindings(findings)
-          Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0, attempts: 0 })
+          Object.assign(progress, {
+            written: progress.written + records.length,
+            upTo: end,
+            inFlight: 0,
+            isPartial: false
+          })
         })
-        for (const source of sources) yield* Stream.runForEach(chunksOf(source, whole, form), sendChunk)
+        for (const path of sources) {
+          const { chunks, warnings = [] } = kept.get(path) ?? {}
+          for (const warning of warnings) warn(warning)
+          yield* chunks ? Effect.forEach(chunks, sendChunk) : forEachChunk({ path, form, whole }, sendChunk)
+        }
       }),
     [topic]
   ).catch((error: unknown) => {
@@ -312,6 +210,3 @@ const requirePartition = (
           )
         )
   )
-
-const asFailure = (error: unknown): CliFailure =>
-  error instanceof CliFailure ? error : new CliFailure(error instanceof Error ? error.message : String(error))

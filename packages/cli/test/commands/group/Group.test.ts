@@ -1,12 +1,12 @@
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import * as Effect from "effect/Effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { commandLine, rowsOf } from "../../../../../test/support/CommandLine.ts"
+import { makeProducer } from "../../../../../test/support/Producer.ts"
 
 let broker: EmbeddedBroker
 let at: ReadonlyArray<string>

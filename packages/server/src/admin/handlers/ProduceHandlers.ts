@@ -1,21 +1,21 @@
 /** Admin handlers that write records, as they are, encoded with a schema, or copied from a stored record. */
 
+import { boundsAt } from "@chronik-effect/client/admin/LogBounds.ts"
 import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPage } from "@chronik-effect/client/jobs/Pages.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
+import { type Fate, trySendAll } from "@chronik-effect/client/produce/SendAll.ts"
 import { encodeRecords } from "@chronik-effect/client/registry/RecordEncoder.ts"
 import { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
 import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { headersOf, type RecordToProduce } from "@chronik-effect/core/admin/ProduceRpcs.ts"
 import { jsonShapeProblem } from "@chronik-effect/core/base/JsonShape.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { roleOf } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
-import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { inEveryPartition, makeSpreadTombstones, mayCompact } from "@chronik-effect/plans/kinds/Tombstones.ts"
 import { makeWriteChecks, type WriteAllowances, type WriteRejection } from "@chronik-effect/plans/kinds/WriteChecks.ts"
 import { rulesOnce, type WriteTarget } from "@chronik-effect/plans/kinds/WriteTarget.ts"
@@ -72,16 +72,34 @@ interface Place {
   readonly offset: number
 }
 
-/** A write goes to one partition after the other, so it can fail halfway. */
-function withProgress(error: ClientError, order: ReadonlyArray<number>, failed: number, first: number): ClientError {
-  const at = order.indexOf(failed)
+/** Each partition accepts or rejects its own records, so a write can fail in part. */
+function withProgress(error: ClientError, records: ReadonlyArray<Numbered>, fates: ReadonlyArray<Fate>): ClientError {
+  const states = new Map<number, string>()
+  for (const [at, { partition }] of records.entries()) {
+    const fate = fates[at]!
+    const state = typeof fate === "object" ? "stored" : fate
+    states.set(partition!, (states.get(partition!) ?? state) === state ? state : "may be stored")
+  }
+  const sentence = (state: string, verb: string): string | false => {
+    const partitions = [...states.keys()].filter((partition) => states.get(partition) === state)
+    return partitions.length > 0 && `The records for these partitions ${verb}: ${partitions.join(", ")}.`
+  }
+  const first = records[0]!.at
   const sentences = [
     first > 0 && `The first ${first} records were written. Send the others again.`,
-    at > 0 && `The records for these partitions were written: ${order.slice(0, at).join(", ")}.`,
-    error.retriable && `The records for partition ${failed} may have been written.`,
-    at < order.length - 1 && `The records for these partitions were not sent: ${order.slice(at + 1).join(", ")}.`
+    sentence("stored", "were written"),
+    sentence("may be stored", "may have been written"),
+    states.size > 1 && sentence("not stored", "were not written")
   ]
   return error.with({ message: [error.message, ...sentences.filter(Boolean)].join(" ") })
+}
+
+/** The records of a partition are one batch. */
+const PRODUCER_OPTIONS = {
+  idempotent: false,
+  reusesMetadata: true,
+  batchBytesMax: Number.POSITIVE_INFINITY,
+  splits: []
 }
 
 /** Returns the place of each record of the request. That of a tombstone is the place of its first copy. */
@@ -91,34 +109,25 @@ const send = Effect.fnUntraced(function* (
   records: ReadonlyArray<Numbered>,
   timestamp: number
 ): Effect.fn.Return<ReadonlyArray<Place>, ClientError> {
-  const keylessPartition = timestamp % partitions
-  const byPartition = Map.groupBy(
-    records,
-    ({ key, partition }) => partition ?? (key === null ? keylessPartition : partitionOfKey(key, partitions))
+  const placed = records.map((record) => {
+    const { key, partition = key === null ? timestamp % partitions : partitionOfKey(key, partitions) } = record
+    return { timestamp, ...record, partition }
+  })
+  const producer = new BatchingProducer(client, client.scope, PRODUCER_OPTIONS)
+  const { fates, error } = yield* trySendAll(producer, topic, placed)
+  if (error !== undefined) return yield* withProgress(error, placed, fates)
+  return fates.flatMap((fate, i) =>
+    typeof fate === "object" && records[i]!.at !== records[i - 1]?.at
+      ? { partition: fate.partition, offset: fate.offset }
+      : []
   )
-  const producer = yield* makeProducer(client)
-  const places = new Map<Numbered, Place>()
-  for (const [partition, part] of byPartition) {
-    const inputs = part.map((input) => ({ timestamp, ...input }))
-    const { baseOffset } = yield* producer.send(topic, partition, inputs).pipe(
-      Effect.catchIf(
-        ({ code }) => code === ErrorCode.MESSAGE_TOO_LARGE && inputs.some(({ compress }) => compress),
-        () => producer.send(topic, partition, inputs, Codec.GZIP)
-      ),
-      Effect.mapError((error) => withProgress(error, [...byPartition.keys()], partition, records[0]!.at))
-    )
-    for (const [i, record] of part.entries()) places.set(record, { partition, offset: baseOffset + i })
-  }
-  return records.filter(({ at }, i) => at !== records[i - 1]?.at).map((record) => places.get(record)!)
 })
 
 const THROTTLE_MS_MAX = 15_000
 
 /** A quota delays the next request of a connection. A user's connections end with the call, so the call sends that request. */
 const awaitThrottle = (client: KafkaClient, topic: string, written: ReadonlyArray<{ readonly partition: number }>) =>
-  Effect.forEach(new Set(written.map(({ partition }) => partition)), (one) =>
-    listOffset(client, topic, one, LATEST)
-  ).pipe(
+  boundsAt(client, topic, new Set(written.map(({ partition }) => partition)), LATEST).pipe(
     Effect.timeout(THROTTLE_MS_MAX),
     Effect.catch((error) => Effect.logDebug("Stopped waiting for a user's quota.", error))
   )

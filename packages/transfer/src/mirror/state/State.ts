@@ -4,11 +4,11 @@ import { createTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/clien
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
+import { trySendAll } from "@chronik-effect/client/produce/SendAll.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MIRROR_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
-import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Schema from "effect/Schema"
@@ -16,7 +16,6 @@ import * as Semaphore from "effect/Semaphore"
 import { fetchBatches } from "../../backup/FetchBatches.ts"
 
 const FORMAT = 1
-const BATCH_BYTES = 256 * 1024
 /** Small segments keep the topic short, because each command reads all of it. */
 const CONFIGS = new Map([
   ["cleanup.policy", "compact"],
@@ -93,21 +92,17 @@ export class MirrorState {
       })).filter(({ key, text }) => text !== this.#values.get(key))
       if (changes.length === 0) return
       this.#topicId ??= yield* createStateTopic(this.#target)
-      const producer = yield* makeProducer(this.#target)
-      const timestamp = yield* Clock.currentTimeMillis
-      while (changes.length > 0) {
-        let count = 0
-        for (let bytes = 0; bytes < BATCH_BYTES && count < changes.length; count++)
-          bytes += this.#prefix.length + changes[count]!.key.length + (changes[count]!.text?.length ?? 0)
-        const batch = changes.splice(0, count)
-        const records = batch.map(({ key, text }) => ({
-          timestamp,
-          key: utf8Bytes(this.#prefix + key),
-          value: text === undefined ? null : utf8Bytes(text)
-        }))
-        yield* producer.send(MIRROR_TOPIC, 0, records)
-        for (const { key, text } of batch) this.#put(key, text)
-      }
+      const producer = new BatchingProducer(this.#target, this.#target.scope, {
+        idempotent: false,
+        reusesMetadata: true
+      })
+      const records = changes.map(({ key, text }) => ({
+        key: utf8Bytes(this.#prefix + key),
+        value: text === undefined ? null : utf8Bytes(text)
+      }))
+      const { fates, error } = yield* trySendAll(producer, MIRROR_TOPIC, records, () => 0)
+      for (const [at, { key, text }] of changes.entries()) if (typeof fates[at] === "object") this.#put(key, text)
+      if (error !== undefined) return yield* error
     })
     return this.#turn.withPermit(write)
   }
