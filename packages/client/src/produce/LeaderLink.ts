@@ -2,11 +2,11 @@
 
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import * as Effect from "effect/Effect"
-import { ClientError } from "../connection/ClientError.ts"
+import { ClientError, errorFor } from "../connection/ClientError.ts"
 import { type BrokerAddress, keyOf } from "../connection/ClientOptions.ts"
 import type { Connection } from "../connection/Connection.ts"
-import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { asLeader, inRole } from "../connection/Silence.ts"
+import { type KafkaClient, partitionIn } from "../connection/KafkaClient.ts"
+import { asLeader, inRole, SILENT_MS } from "../connection/Silence.ts"
 import { BATCHES_MAX, type Batch, type Lane, type Moment } from "./Lane.ts"
 import type { Acks } from "./Produce.ts"
 import { type Addressed, REQUEST_BYTES, writeBatches } from "./ProduceRequests.ts"
@@ -30,7 +30,12 @@ export interface LinkHost {
 interface Sent extends Addressed {
   readonly lane: Lane
   readonly batch: Batch
+  /** Whether the batch has gone to its partition's next leader, so that this response no longer counts. */
+  isGivenUp: boolean
 }
+
+/** How often the link looks for new leaders while its broker is silent. */
+const WATCH_MS = 250
 
 export class LeaderLink {
   /** The lanes that have a batch for this broker. The producer fills it before each `send`. */
@@ -41,7 +46,8 @@ export class LeaderLink {
   #connection: Connection | undefined
   /** Whether the link waits for its connection, or for a re-authentication. */
   #isHeld = false
-  #requests = 0
+  readonly #requests = new Set<ReadonlyArray<Sent>>()
+  #isWatching = false
   #turn = 0
   /** Whether a lane was left out because all requests were in use. */
   #isBehind = false
@@ -101,7 +107,7 @@ export class LeaderLink {
     this.lanes = []
     if (this.#isBehind) queue.sort((a, b) => (lastWrites.get(a)?.turn ?? -1) - (lastWrites.get(b)?.turn ?? -1))
     let at = 0
-    while (at < queue.length && this.#requests < BATCHES_MAX && connection.isOpen) {
+    while (at < queue.length && this.#requests.size < BATCHES_MAX && connection.isOpen) {
       const sent: Array<Sent> = []
       for (let size = 0; at < queue.length && size < REQUEST_BYTES; at++) {
         const lane = queue[at]!
@@ -109,7 +115,15 @@ export class LeaderLink {
         if (topicId === undefined || !isReady(lane)) continue
         try {
           const batch = lane.next(moment)
-          sent.push({ topic: lane.topic, topicId, partition: lane.partition, bytes: batch.bytes, lane, batch })
+          sent.push({
+            topic: lane.topic,
+            topicId,
+            partition: lane.partition,
+            bytes: batch.bytes,
+            lane,
+            batch,
+            isGivenUp: false
+          })
           lastWrites.set(lane, { connection, turn: this.#turn })
           size += batch.bytes.length
         } catch (defect) {
@@ -124,19 +138,52 @@ export class LeaderLink {
 
   #write(connection: Connection, sent: ReadonlyArray<Sent>): void {
     const { client, acks, moment, changed } = this.#host
-    this.#requests++
+    this.#requests.add(sent)
     this.#turn++
     const delivery = { acks, timeoutMs: client.timeoutMs, role: asLeader(this.#address, sent) }
     writeBatches(connection, sent, delivery, (results) => {
-      this.#requests--
+      this.#requests.delete(sent)
       const now = moment()
       for (let at = 0; at < sent.length; at++) {
-        const { lane, batch } = sent[at]!
+        const { lane, batch, isGivenUp } = sent[at]!
+        if (isGivenUp) continue
         const result = results[at]!
         if (result instanceof ClientError) lane.failed(batch, result, now)
         else lane.stored(batch, result, now)
       }
       changed()
     })
+    if (!this.#isWatching) this.#host.fork(this.#watch())
+  }
+
+  /**
+   * Applies `Silence.ts` to each batch. The connection asks the cluster about a silent broker, but keeps a request for
+   * as long as that broker leads any of its partitions.
+   */
+  #watch(): Effect.Effect<void> {
+    this.#isWatching = true
+    const silentMs = (): number => this.#connection?.silentMs ?? 0
+    return Effect.gen({ self: this }, function* () {
+      while (this.#requests.size > 0) {
+        yield* Effect.sleep(Math.max(WATCH_MS, SILENT_MS - silentMs()))
+        if (silentMs() >= SILENT_MS) this.#giveUpMoved()
+      }
+      this.#isWatching = false
+    })
+  }
+
+  #giveUpMoved(): void {
+    const { client, moment, changed } = this.#host
+    const error = errorFor({ _tag: "broker-timeout", address: this.#address })
+    for (const one of [...this.#requests].flat()) {
+      const placements = client.cachedPlacements([one.topic])
+      const leaderId = placements && partitionIn(placements, one)?.leaderId
+      const leader = placements?.brokers.find(({ nodeId }) => nodeId === leaderId)
+      if (one.isGivenUp || leader === undefined || keyOf(client.reach(leader)) === this.#address) continue
+      one.isGivenUp = true
+      one.lane.failed(one.batch, error, moment())
+    }
+    // The lanes that wait for a free request may have other leaders too.
+    changed()
   }
 }

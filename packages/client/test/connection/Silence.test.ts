@@ -102,7 +102,7 @@ describe("a leader that owes a response", () => {
   ])("gets no second request or connection if %s", (_, changes) => {
     const played = sendBoth(20_000, changes)
     expect(played.result).toEqual(["node 1 at 20 s", "node 1 at 20 s"])
-    expect(nodesOf(played, ProduceApi)).toEqual([1, 1])
+    expect(nodesOf(played, ProduceApi)).toEqual([1])
     expect(toNode1(played)).toBe(1)
     expect(played.connections.length).toBeLessThanOrEqual(3)
     // At most one question per second to each of the others.
@@ -115,10 +115,10 @@ describe("a leader that owes a response", () => {
     expect(toNode1(played)).toBe(1)
   })
 
-  it("loses only the request whose partition has moved", () => {
+  it("loses only the batch whose partition has moved", () => {
     const played = sendBoth(20_000, { leaders: [2, 1, 3] })
     expect(played.result).toEqual(["node 2 at 5 s", "node 1 at 20 s"])
-    expect(nodesOf(played, ProduceApi)).toEqual([1, 1, 2])
+    expect(nodesOf(played, ProduceApi)).toEqual([1, 2])
     expect(toNode1(played)).toBe(1)
   })
 

@@ -2,8 +2,7 @@
  * The connection of `--shared-producer` to one broker. The records that arrive in one event-loop tick share a request,
  * with one batch per partition. No record waits for a timer.
  *
- * The client's `BatchingProducer` does not suit a benchmark: its retries hide errors, and it sends a request per
- * partition, which Kafka handles one after another. Nothing is retried here.
+ * The client's `BatchingProducer` does not suit a benchmark: its retries hide errors. Nothing is retried here.
  */
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
