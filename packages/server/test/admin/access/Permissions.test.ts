@@ -1,5 +1,7 @@
 /** What a user of the admin port may do and see, where no Kafka request is checked in its place. */
+
 import { CONTROL, INSPECT } from "@chronik-effect/core/admin/Needs.ts"
+import { DescribeProducersApi } from "@chronik-effect/core/protocol/messages/61_DescribeProducers.ts"
 import { type Acl, CLUSTER_NAME, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { type Need, onCluster, onTopic } from "@chronik-effect/core/security/Denial.ts"
@@ -7,6 +9,7 @@ import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
+import { ledBy, on, play, requestsOf, withTopics } from "../../../../client/test/MemoryCluster.ts"
 import { AccessControl } from "../../../src/access/AccessControl.ts"
 import { allowsOf, denialMessage, furtherNeedsOf } from "../../../src/admin/caller/Permissions.ts"
 import type { AdminUser } from "../../../src/admin/calls/Login.ts"
@@ -189,17 +192,23 @@ it("a denial says how to get the permission, also without an authorizer", () => 
   expect(denialMessage(user, [INSPECT], false)).toMatch(/^User:ann lacks .*no authorizer/)
 })
 
-it.effect("a search for hanging transactions covers only the topics that the user may read", () =>
-  Effect.gen(function* () {
-    const searched: Array<string> = []
-    const client = {
-      metadata: () => Effect.succeed({ topics: [..."abc"].map((name) => ({ name, partitions: [{}] })) }),
-      atLeader: (topic: string) => Effect.sync(() => searched.push(topic)).pipe(Effect.as([])),
-      atEach: () => Effect.succeed([])
-    }
+it("a search for hanging transactions covers only the topics that the user may read", () => {
+  const allows = allowsOf(authorizerOf([may(READ, "a"), may(WRITE, "b"), mayCluster(Operation.ALL)]), user)
+  const handlers = [
+    withTopics({ a: ledBy(1, 2, 1), b: ledBy(1), c: ledBy(1) }),
+    on(DescribeProducersApi, ({ topics }) => ({
+      topics: topics.map(({ name, partitionIndexes }) => ({
+        name,
+        partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex }))
+      }))
+    }))
+  ]
+  const played = play(handlers, (client) => {
     const unrestricted = { request: (call: (own: object) => unknown) => call(client) }
-    const allows = allowsOf(authorizerOf([may(READ, "a"), may(WRITE, "b"), mayCluster(Operation.ALL)]), user)
-    yield* transactionHandlers(undefined as never, unrestricted as never, allows).HangingTransactions({})
-    expect(searched).toEqual(["a"])
+    return transactionHandlers(undefined as never, unrestricted as never, allows).HangingTransactions({})
   })
-)
+  expect(requestsOf(played, DescribeProducersApi).flatMap(({ topics }) => topics)).toEqual([
+    { name: "a", partitionIndexes: [0, 2] },
+    { name: "a", partitionIndexes: [1] }
+  ])
+})
