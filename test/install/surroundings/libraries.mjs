@@ -10,6 +10,7 @@ import { connectQueue } from "chronik-effect/queue"
 import { JobQueue } from "chronik-effect/queue/effect"
 import { connectBroker, startBroker, startCluster } from "chronik-effect/testing"
 import { TestBroker } from "chronik-effect/testing/effect"
+import { Topic, Topics } from "chronik-effect/topics"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
@@ -71,9 +72,18 @@ const useJobQueue = Effect.gen(function* () {
   assert.equal(yield* Deferred.await(first), 8n)
 }).pipe(Effect.scoped)
 
+const useTopics = Effect.gen(function* () {
+  const Sizes = Topic.make("sizes", Schema.BigInt)
+  const first = yield* Deferred.make()
+  yield* Sizes.send(9n)
+  const consumer = Sizes.consume((record) => Deferred.succeed(first, record.value), { group: "sizes" })
+  assert.equal(yield* Effect.raceFirst(consumer, Deferred.await(first)), 9n)
+})
+
 const useEmbedded = Effect.gen(function* () {
   const { bootstrap } = yield* Chronik.Broker
   yield* Effect.provide(useJobQueue, JobQueue.layer({ brokers: [bootstrap] }))
+  yield* Effect.provide(useTopics, Topics.layer())
   const admin = yield* AdminClient
   assert.equal((yield* admin.topic({ topic: "counts" })).partitions.length > 0, true)
 }).pipe(Effect.provide(AdminClient.layer()), Effect.provide(Chronik.layerMemory()))

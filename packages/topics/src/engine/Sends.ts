@@ -45,7 +45,7 @@ class Call {
     const problem: Problem =
       error._tag === "Success"
         ? problemOf(error.success)
-        : { _tag: "Problem", code: "BROKER", message: Cause.pretty(cause), reason: { _tag: "producer-failed" } }
+        : { _tag: "Problem", code: "BROKER", message: Cause.pretty(cause), reason: { _tag: "broker-unavailable" } }
     if (this.#stored === 0) return problem
     return {
       ...problem,
