@@ -410,26 +410,6 @@ export class KafkaClient {
       return { results, failures }
     })
   }
-
-  atAny<A>(call: Call<A>): Effect.Effect<A, ClientError> {
-    return this.at({ _tag: "Any" }, call)
-  }
-
-  changeAtAny<A>(call: Call<A>): Effect.Effect<A, ClientError> {
-    return this.at({ _tag: "Any" }, call)
-  }
-
-  atController<A>(call: Call<A>): Effect.Effect<A, ClientError> {
-    return this.at({ _tag: "Controller" }, call)
-  }
-
-  atCoordinator<A>(key: string, call: Call<A>, of: "group" | "transaction" = "group"): Effect.Effect<A, ClientError> {
-    return this.at({ _tag: "Coordinator", key, of }, call)
-  }
-
-  atBroker<A>(nodeId: number, call: Call<A>): Effect.Effect<A, ClientError> {
-    return this.at({ _tag: "Broker", nodeId }, call)
-  }
 }
 
 /** Creates a client whose connections close with the scope. It connects on the first call. */

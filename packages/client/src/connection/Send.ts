@@ -7,7 +7,7 @@ import * as Effect from "effect/Effect"
 import type { ClientError } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
 
-/** A function gets the version that the broker and the client agree on. It is called for each attempt. */
+/** A function gets the version that the broker and the client agree on. It is called for each attempt, and once for routing. */
 export type Request<Req> = Partially<Req> | ((version: number) => Partially<Req>)
 
 /** The result of a `read` that returns a value, a `ClientError`, or an effect. */

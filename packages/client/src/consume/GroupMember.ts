@@ -71,24 +71,19 @@ export class GroupMember {
   #sendHeartbeat(memberEpoch: number) {
     const { size } = this.#owned
     const joins = memberEpoch === 0
-    return this.#client.atCoordinator(this.#groupId, (connection) =>
-      connection
-        .request(ConsumerGroupHeartbeatApi, {
-          groupId: this.#groupId,
-          memberId: this.#memberId,
-          memberEpoch,
-          ...(joins ? { rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS, subscribedTopicNames: [this.#topic] } : {}),
-          topicPartitions: size === 0 ? [] : [{ topicId: this.#topicId, partitions: [...this.#owned] }]
-        })
-        .pipe(
-          Effect.tap(({ errorCode, errorMessage }) => {
-            // A failed leave only delays the other members, so it must not fail the caller.
-            if (errorCode === ErrorCode.NONE || MEMBERSHIP_LOST.has(errorCode) || memberEpoch === LEAVE_EPOCH)
-              return Effect.void
-            return brokerError(errorCode, `Group ${this.#groupId}`, errorMessage)
-          })
-        )
-    )
+    const request = () => ({
+      groupId: this.#groupId,
+      memberId: this.#memberId,
+      memberEpoch,
+      ...(joins ? { rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS, subscribedTopicNames: [this.#topic] } : {}),
+      topicPartitions: size === 0 ? [] : [{ topicId: this.#topicId, partitions: [...this.#owned] }]
+    })
+    return this.#client.send(ConsumerGroupHeartbeatApi, request, (response) => {
+      const { errorCode, errorMessage } = response
+      // A failed leave only delays the other members, so it must not fail the caller.
+      if (errorCode === ErrorCode.NONE || MEMBERSHIP_LOST.has(errorCode) || memberEpoch === LEAVE_EPOCH) return response
+      return brokerError(errorCode, `Group ${this.#groupId}`, errorMessage)
+    })
   }
 
   commit(
@@ -100,14 +95,14 @@ export class GroupMember {
       committedOffset: offset,
       committedMetadata: ""
     }))
-    return this.#client.atCoordinator(this.#groupId, (connection) =>
+    const request = () => ({
+      groupId: this.#groupId,
+      memberId: this.#memberId,
+      generationIdOrMemberEpoch: this.#epoch,
+      topics: [{ name: this.#topic, topicId: this.#topicId, partitions }]
+    })
+    return this.#client.send(OffsetCommitApi, request, (response) =>
       Effect.gen({ self: this }, function* () {
-        const response = yield* connection.request(OffsetCommitApi, {
-          groupId: this.#groupId,
-          memberId: this.#memberId,
-          generationIdOrMemberEpoch: this.#epoch,
-          topics: [{ name: this.#topic, topicId: this.#topicId, partitions }]
-        })
         for (const { partitionIndex, errorCode } of response.topics[0]?.partitions ?? []) {
           if (errorCode === ErrorCode.NONE) continue
           const error = brokerError(errorCode, `Committing partition ${partitionIndex} for group ${this.#groupId}`)

@@ -135,7 +135,7 @@ export const readRound = Effect.fnUntraced(function* (
   const failed = ranges.filter((range) => reads.get(range) instanceof ClientError)
   if (failed.length > 0) client.askAnother()
   for (const [topic, topicId] of new Map(failed.map((range) => [range.topic, range.topicId])))
-    if ((yield* client.atAny(() => client.placement(topic, true))).topicId !== topicId)
+    if ((yield* client.retry(() => client.placement(topic, true))).topicId !== topicId)
       return yield* notRetriable(brokerError(ErrorCode.UNKNOWN_TOPIC_ID, `Topic ${topic}`, "it was deleted."))
   // An error ends a long poll at once.
   if (failed.length > 0 && ![...reads.values()].some(hasMoved)) yield* Effect.sleep(ERROR_PAUSE_MS)

@@ -28,7 +28,7 @@ export const rangesOf = Effect.fnUntraced(function* (
   topic: string,
   isolationLevel: number = READ_COMMITTED
 ): Effect.fn.Return<Array<Range>, ClientError> {
-  const { topicId, partitions } = yield* client.atAny(() => client.placement(topic, true))
+  const { topicId, partitions } = yield* client.retry(() => client.placement(topic, true))
   const places = partitions.map((_, partition) => ({ topic, partition }))
   const logs = yield* readOffsets(client, places, { from: START, end: { ...END, isolationLevel } })
   return logs.map(({ from, end }, partition) => ({ topic, topicId, partition, from, end }))

@@ -23,7 +23,7 @@ export const ensureTopic = Effect.fnUntraced(function* (
 ): Effect.fn.Return<TopicMetadata, ClientError> {
   let tries = 0
   return yield* client
-    .atAny(() =>
+    .retry(() =>
       Effect.flatMap(client.metadata([name], create, create && jobs), ({ topics: [topic] }) => {
         if (topic?.errorCode === ErrorCode.NONE) return Effect.succeed(topic)
         const code = topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

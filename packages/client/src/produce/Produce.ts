@@ -174,13 +174,9 @@ export const produceLane = (
 
 /** Requests a new, non-transactional producer id. */
 export const initProducerId = (client: KafkaClient): Effect.Effect<ProducerIdentity, ClientError> =>
-  client.atAny((connection) =>
-    Effect.gen(function* () {
-      const response = yield* connection.request(InitProducerIdApi, {
-        transactionalId: null,
-        transactionTimeoutMs: client.timeoutMs
-      })
-      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "InitProducerId")
-      return { producerId: response.producerId, producerEpoch: response.producerEpoch }
-    })
+  client.send(
+    InitProducerIdApi,
+    { transactionalId: null, transactionTimeoutMs: client.timeoutMs },
+    ({ errorCode, producerId, producerEpoch }) =>
+      errorCode === ErrorCode.NONE ? { producerId, producerEpoch } : brokerError(errorCode, "InitProducerId")
   )

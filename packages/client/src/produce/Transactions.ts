@@ -27,7 +27,7 @@ import { keyOf } from "../connection/ClientOptions.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { RetryMsMax } from "../connection/Retry.ts"
-import { asLeader, inRole, type Role } from "../connection/Silence.ts"
+import { asLeader, inRole } from "../connection/Silence.ts"
 import type { Appended, ProducerIdentity } from "./Produce.ts"
 
 /** The first versions of the new protocol. Unlike later ones, they identify a topic by its name. */
@@ -128,7 +128,6 @@ export class Transactions {
   readonly #client: KafkaClient
   readonly #transactionalId: string
   readonly #timeoutMs: number
-  readonly #coordinators = new Map<string, Connection>()
   #identity: ProducerIdentity
   #isReady = true
 
@@ -259,50 +258,31 @@ export class Transactions {
       }))
     }
     const needs = [onTransaction("WRITE", this.#transactionalId), onGroup("READ", groupId)]
-    return this.#atCoordinator(groupId, "group", (connection) =>
-      Effect.flatMap(connection.requestIn(TxnOffsetCommitApi, OFFSET_COMMIT_VERSION, request), ({ topics }) =>
+    return this.#client.send(
+      TxnOffsetCommitApi,
+      request,
+      ({ topics }) =>
         Effect.forEach(
           topics.flatMap(({ name, partitions }) => partitions.map(({ errorCode }) => ({ name, errorCode }))),
           ({ name, errorCode }) =>
             check(errorCode, `Committing the offsets of group ${groupId}`, ...needs, onTopic("READ", name)),
           { discard: true }
-        )
-      )
+        ),
+      { maxVersion: OFFSET_COMMIT_VERSION }
     )
   }
 
   #end(committed: boolean): Effect.Effect<void, ClientError> {
     const transactionalId = this.#transactionalId
-    return this.#atCoordinator(transactionalId, "transaction", (connection) =>
-      Effect.gen({ self: this }, function* () {
-        const response = yield* connection.request(EndTxnApi, { transactionalId, ...this.#identity, committed })
-        yield* check(
-          response.errorCode,
-          `Ending the transaction of ${transactionalId}`,
-          onTransaction("WRITE", transactionalId)
-        )
-        this.#identity = { producerId: response.producerId, producerEpoch: response.producerEpoch }
-      })
+    const request = () => ({ transactionalId, ...this.#identity, committed })
+    return this.#client.send(EndTxnApi, request, ({ errorCode, producerId, producerEpoch }) =>
+      Effect.map(
+        check(errorCode, `Ending the transaction of ${transactionalId}`, onTransaction("WRITE", transactionalId)),
+        () => {
+          this.#identity = { producerId, producerEpoch }
+        }
+      )
     )
-  }
-
-  /** Looks up a coordinator only at first, and after a retriable error. */
-  #atCoordinator(
-    key: string,
-    of: "group" | "transaction",
-    call: (connection: Connection) => Effect.Effect<void, ClientError>
-  ): Effect.Effect<void, ClientError> {
-    const remembering = (connection: Connection) => {
-      this.#coordinators.set(of, connection)
-      return call(connection)
-    }
-    return Effect.suspend(() => {
-      const lookUp = () => this.#client.atCoordinator(key, remembering, of)
-      const known = this.#coordinators.get(of)
-      if (known?.isOpen !== true) return lookUp()
-      const role: Role = { _tag: "Coordinator", address: known.address, key, of }
-      return Effect.catchIf(inRole(role, call(known)), ({ retriable }) => retriable, lookUp)
-    })
   }
 }
 
@@ -320,13 +300,13 @@ export const openTransactions = Effect.fnUntraced(function* (
   const features = yield* listFeatures(client)
   if (!features.some(({ feature, level }) => feature === "transaction.version" && level >= 2)) return undefined
   if (yield* isKnownToLack(client, onTransaction("WRITE", transactionalId))) return undefined
-  const init = Effect.fnUntraced(function* (connection: Connection) {
-    const request = { transactionalId, transactionTimeoutMs: timeoutMs }
-    const { errorCode, producerId, producerEpoch } = yield* connection.request(InitProducerIdApi, request)
-    yield* check(errorCode, `Starting the transactions of ${transactionalId}`)
-    return new Transactions(client, transactionalId, timeoutMs, { producerId, producerEpoch })
-  })
-  const open = client.atCoordinator(transactionalId, init, "transaction")
+  const request = { transactionalId, transactionTimeoutMs: timeoutMs }
+  const open = client.send(InitProducerIdApi, request, ({ errorCode, producerId, producerEpoch }) =>
+    Effect.map(
+      check(errorCode, `Starting the transactions of ${transactionalId}`),
+      () => new Transactions(client, transactionalId, timeoutMs, { producerId, producerEpoch })
+    )
+  )
   // If the log exists, its coordinator is only failing over, which is no reason to give up transactions.
   const openIfLogExists = Effect.flatMap(
     askingFirst(client.retry(() => client.metadata([STATE_TOPIC]))),

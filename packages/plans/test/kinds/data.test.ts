@@ -6,6 +6,7 @@ import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Change, ChangePlan as Plan } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { Change as ChangeSchema } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { messagesOf } from "@chronik-effect/core/model/Reason.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { connectQueue, RejectJob } from "@chronik-effect/queue/index.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
@@ -330,7 +331,7 @@ describe("under faults", () => {
   const preparedWith = (passesPrivateCalls: boolean, set: Record<string, string | number> = { "retention.ms": "1d" }) =>
     makeKafkaClient({ bootstrap: broker.bootstrap }).pipe(
       Effect.tap((client) =>
-        client.atAny((one) => Effect.sync(() => one.passesPrivateCalls.set(one.address, passesPrivateCalls)))
+        client.at(toAny(), (one) => Effect.sync(() => one.passesPrivateCalls.set(one.address, passesPrivateCalls)))
       ),
       Effect.flatMap((client) =>
         prepare(KINDS.alterConfigs, client, {

@@ -1,8 +1,10 @@
 /** A plan names the rejection that its change would get, and finds it without making the change. */
+
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { rehearse } from "@chronik-effect/client/connection/Rehearsal.ts"
 import type { Change } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toBroker } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
@@ -52,7 +54,7 @@ it("a node that does not lead the partition neither accepts nor rejects its chan
   const { leader } = (await cluster.adminClient.topic({ topic })).partitions[0]!
   const request = { topics: [{ name: topic, partitions: [{ partitionIndex: 0, offset: 0 }] }] }
   const rehearsed = Effect.flatMap(makeKafkaClient({ bootstrap: cluster.bootstrap }), (client) =>
-    client.atBroker(leader === 1 ? 2 : 1, (one) => Effect.result(rehearse(one.request(DeleteRecordsApi, request))))
+    client.at(toBroker(leader === 1 ? 2 : 1), (one) => Effect.result(rehearse(one.request(DeleteRecordsApi, request))))
   )
   expect(await Effect.runPromise(Effect.scoped(rehearsed))).toMatchObject({
     failure: { code: ErrorCode.NOT_LEADER_OR_FOLLOWER }

@@ -11,6 +11,7 @@ import { STAY_MS } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { rangesOf, scan } from "@chronik-effect/client/jobs/Pages.ts"
 import { topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { onTopic } from "@chronik-effect/core/security/Denial.ts"
@@ -40,7 +41,7 @@ export const rangesFrom = ({ name, topicId }: WaitTopic, positions: ReadonlyArra
 export function stableProgress(client: KafkaClient, name: string): Effect.Effect<ReadonlyArray<Progress>, ClientError> {
   // Unless the request names a partition, Kafka does not report that its first offset is pending.
   const topics = [{ name, partitionIndexes: [...STAY_MS.keys()] }]
-  return client.atCoordinator(name, (connection) =>
+  return client.at(toGroup(name), (connection) =>
     Effect.filterOrFail(
       groupOffsetsAt(connection, name, true, topics),
       (offsets) => offsets.every(({ offset }) => offset !== PENDING_OFFSET),

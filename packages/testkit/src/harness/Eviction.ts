@@ -9,6 +9,7 @@ import type { Connection } from "@chronik-effect/client/connection/Connection.ts
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
 import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
 import type { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
@@ -33,7 +34,7 @@ const evict = Effect.fnUntraced(function* (client: KafkaClient, groupId: string,
   const chosen = members.filter((member) => name === undefined || namesOf(member).includes(name))
   if (chosen.length === 0) return yield* Effect.fail(noSuchMember(groupId, name, members))
   const leave = (ask: (connection: Connection) => Effect.Effect<{ readonly errorCode: number }, ClientError>) =>
-    client.atCoordinator(groupId, (connection) =>
+    client.at(toGroup(groupId), (connection) =>
       Effect.flatMap(ask(connection), ({ errorCode }) =>
         errorCode === ErrorCode.NONE ? Effect.void : brokerError(errorCode, `Evicting from group ${groupId}`)
       )

@@ -9,6 +9,7 @@ import { skipRecord } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { CLOCK_PARTITION, retryTopicOf, STAY_MS, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
+import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Effect } from "effect"
@@ -67,7 +68,7 @@ export const awaitsMover = Effect.fnUntraced(function* (client: KafkaClient, har
   const connected = queueMembers(harness)
   const gone = members.filter(({ memberId }) => !connected.has(memberId)).map(({ memberId }) => ({ memberId }))
   if (gone.length > 0)
-    yield* client.atCoordinator(topic, (connection) =>
+    yield* client.at(toGroup(topic), (connection) =>
       connection.request(LeaveGroupApi, { groupId: topic, members: gone })
     )
   if (members.length > gone.length) return true

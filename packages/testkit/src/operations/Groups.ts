@@ -114,7 +114,7 @@ export const sharePositions = Effect.fnUntraced(function* (
   harness: Harness,
   group: DescribedGroup
 ): Effect.fn.Return<ReadonlyArray<Position>, ClientError> {
-  const byTopic = Map.groupBy(yield* client.atAny(() => completeProgress(harness, group.groupId)), ({ topic }) => topic)
+  const byTopic = Map.groupBy(yield* client.retry(() => completeProgress(harness, group.groupId)), ({ topic }) => topic)
   const membersAt = membersOf(group)
   const positions: Array<Position> = []
   const topics = withoutRetryTopics(group.groupId, [...group.subscribed, ...byTopic.keys()])

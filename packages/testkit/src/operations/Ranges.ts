@@ -32,7 +32,7 @@ export const visitRange = Effect.fnUntraced(function* (
   // A range may come from a consumer's position, which can be beyond an open transaction.
   const [log] = yield* readOffsets(client, [{ topic, partition }], { end: committedOnly ? STABLE : END })
   const readable = Math.min(end, log!.end)
-  const { topicId } = yield* client.atAny(() => client.placement(topic, true))
+  const { topicId } = yield* client.retry(() => client.placement(topic, true))
   for (const rest = { topic, topicId, partition, from, end: readable }; rest.from < rest.end;) {
     const { batches, nextOffset } = yield* readNext(client, rest, options)
     for (const batch of batches) yield* visit(batch, 0) ?? Effect.void

@@ -25,7 +25,7 @@ const ensureTopic = (client: KafkaClient, topic: NewTopic): Effect.Effect<unknow
   )
 
 const checkExisting = Effect.fnUntraced(function* (client: KafkaClient, topic: NewTopic) {
-  const found = yield* client.atAny(() => client.topic(topic.name, true))
+  const found = yield* client.retry(() => client.topic(topic.name, true))
   const configs = new Map((yield* topicConfigs(client, topic.name)).map(({ name, value }) => [name, value]))
   const settings = [
     { name: "partitions", wanted: topic.partitions, actual: found.partitions.length },
@@ -51,7 +51,7 @@ export const lookUpTopic = (
   name: string,
   create = false
 ): Effect.Effect<TopicMetadata | undefined, ClientError> =>
-  client.atAny(() =>
+  client.retry(() =>
     Effect.flatMap(client.metadata([name], create), ({ topics: [topic] }) => {
       if (topic === undefined || topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return Effect.undefined
       return topic.errorCode === ErrorCode.NONE

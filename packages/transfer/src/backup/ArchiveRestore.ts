@@ -68,7 +68,7 @@ export const checkArchiveRestore = Effect.fnUntraced(function* (
   options: ArchiveOptions,
   progress: Progress
 ): Effect.fn.Return<CheckedRestore<ArchiveRestored, Failure>, Failure> {
-  const cluster = yield* client.atAny(() => client.metadata(null))
+  const cluster = yield* client.retry(() => client.metadata(null))
   const names = new Set(options.topics.values())
   const existing = cluster.topics.filter(({ name }) => names.size === 0 || names.has(name!))
   const sources = yield* importSources(client, existing)

@@ -145,7 +145,7 @@ const planAgain = Effect.fnUntraced(function* (
     selection.join() === [...new Set(options.topics)].sort().join() && unfinished.withGroups === options.withGroups
   if (!isSame || options.skipped?.some((name) => places.has(name)))
     return yield* cannotResume("it was started with other values of --topic, --skip-topic or --skip-groups")
-  const current = yield* client.atAny(() => client.metadata(null))
+  const current = yield* client.retry(() => client.metadata(null))
   if (current.clusterId !== unfinished.clusterId) return yield* cannotResume("it was started on another cluster")
   const ids = new Map(current.topics.map(({ name, topicId }) => [name, topicId]))
   const deleted = unfinished.topics.find(({ name, topicId }) => ids.get(name) !== topicId)

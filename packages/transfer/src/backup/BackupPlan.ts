@@ -68,7 +68,7 @@ export const planBackup = Effect.fnUntraced(function* (
   const startedAt = new Date().toISOString()
   const selection = [...new Set(asked)].sort()
   const isFull = selection.length === 0
-  const { clusterId } = yield* client.atAny(() => client.metadata([]))
+  const { clusterId } = yield* client.retry(() => client.metadata([]))
   const all = yield* Admin.listTopics(client)
   const eligible = (topics: ReadonlyArray<TopicMetadata>): ReadonlyArray<string> =>
     topics.flatMap(({ name, isInternal }) => (isInternal || skipped.includes(name!) ? [] : name!))
@@ -78,7 +78,7 @@ export const planBackup = Effect.fnUntraced(function* (
   // Wait until every partition of the offsets topic has a leader. Otherwise the list of groups would silently omit the
   // groups of a leaderless partition.
   if (withGroups && all.some(({ name }) => name === OFFSETS_TOPIC))
-    yield* client.atAny(() => client.topic(OFFSETS_TOPIC, true))
+    yield* client.retry(() => client.topic(OFFSETS_TOPIC, true))
   // Group offsets are read first, so after a restore a consumer may repeat records but never skips one.
   const stored = withGroups ? yield* readGroups(client, progress) : undefined
   const { names, groups } = yield* withQueues(client, visible, selection, stored)

@@ -7,6 +7,7 @@ import { isBehind } from "@chronik-effect/client/health/ArchiveHealth.ts"
 import { archiveStatus } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny, toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { cliNameOf, Operation } from "@chronik-effect/core/security/Acl.ts"
@@ -46,7 +47,7 @@ export const checkTopicAccess = (
 ): Check =>
   Effect.gen(function* () {
     for (const names of chunksOf(needs.keys(), TOPICS_PER_REQUEST))
-      for (const topic of yield* client.atAny((at) => describeAt(at, names))) {
+      for (const topic of yield* client.at(toAny(), (at) => describeAt(at, names))) {
         // A user who may not describe a topic may not read or write it either.
         const isHidden = topic.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
         const bits = isHidden ? 1 << Operation.ALTER_CONFIGS : topic.topicAuthorizedOperations
@@ -57,7 +58,7 @@ export const checkTopicAccess = (
 /** Fails unless the user may commit offsets for the group. */
 export const checkGroupAccess = (client: KafkaClient, group: string): Check =>
   client
-    .atCoordinator(group, (at) => {
+    .at(toGroup(group), (at) => {
       const version = Math.min(Number(at.versionOf(DescribeGroupsApi)), GROUP_VERSIONS.last)
       if (!(version >= GROUP_VERSIONS.first)) return Effect.succeed(-1)
       const request = at.requestIn(DescribeGroupsApi, version, { groups: [group], includeAuthorizedOperations: true })

@@ -4,6 +4,7 @@ import { validateTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { cliNameOf, Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import { TransferError } from "../errors/TransferError.ts"
@@ -26,7 +27,7 @@ export const checkReplace = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, ClientError | TransferError> {
   const lacks: Array<Lack> = []
   const unreported: Array<string> = []
-  const topics = yield* client.atAny((at) => describeAt(at, names))
+  const topics = yield* client.at(toAny(), (at) => describeAt(at, names))
   for (const { name, errorCode, topicAuthorizedOperations: bits } of topics) {
     const lacked: Array<Operation> = NEEDED.filter(
       (one) => errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED || (bits > 0 && !(bits & (1 << one)))

@@ -57,7 +57,7 @@ export const checkBackupRestore = Effect.fnUntraced(function* (
   progress: Progress,
   shareGroups: ReadonlyArray<SavedShareGroup> = []
 ): Effect.fn.Return<CheckedRestore<Restored, ClientError | TransferError>, ClientError | TransferError> {
-  const cluster = yield* client.atAny(() => client.metadata(null))
+  const cluster = yield* client.retry(() => client.metadata(null))
   const destination = yield* destinationOf(client, cluster.brokers)
   const obstacles = new Obstacles<ClientError | TransferError>()
   const review: Review = { destination, options, progress, obstacles }

@@ -29,7 +29,7 @@ export const restoreMarks = Effect.fnUntraced(function* (
         warnOf(progress, { _tag: "redrive-marks-lost", topic: name })
         continue
       }
-      const { topicId } = yield* client.atAny(() => client.placement(name, true))
+      const { topicId } = yield* client.retry(() => client.placement(name, true))
       const marks = all.get(topicId) ?? new Marks(topicId)
       const missing = saved.partitions.flatMap(({ startOffset, endOffset }, partition) =>
         marks.inherit(original, partition, endOffset, startOffset)

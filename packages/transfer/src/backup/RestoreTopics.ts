@@ -12,6 +12,7 @@ import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
@@ -45,7 +46,7 @@ const canClose = Effect.fnUntraced(function* (
   progress: Progress
 ): Effect.fn.Return<boolean, ClientError> {
   // Another product may accept `import.source`, and ignore it.
-  if (yield* client.atAny((at) => Effect.succeed(at.offeredPrivately.size === 0))) return false
+  if (yield* client.at(toAny(), (at) => Effect.succeed(at.offeredPrivately.size === 0))) return false
   if (yield* isPermitted(client, Operation.ALTER))
     return (yield* importObstacle(client, existing ? substituteFor(name) : name)) === undefined
   warnOf(progress, { _tag: "topics-stay-open" })
@@ -102,7 +103,7 @@ const writeTopic = Effect.fnUntraced(function* (
   { progress, canOffload }: Filling
 ): Effect.fn.Return<void, Failure> {
   const { name: topic, source, restored } = plan
-  const { topicId } = yield* client.atAny(() => client.placement(topic, true))
+  const { topicId } = yield* client.retry(() => client.placement(topic, true))
   const bytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
   const isPaced = canOffload && hasTier(plan.configs) && (yield* isChronik(client))
   const pace = isPaced ? makePace(client, { topic, topicId }, progress.warn) : UNPACED

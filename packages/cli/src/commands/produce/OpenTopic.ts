@@ -28,7 +28,7 @@ import { discoverRegistry, givenRegistry } from "../../connect/WithRegistry.ts"
 /** The broker may auto-create the topic, as it does for other producers. */
 export const findOrCreate = (client: KafkaClient, topic: string): Effect.Effect<TopicMetadata, ClientError> =>
   client
-    .atAny(() =>
+    .retry(() =>
       Effect.gen(function* () {
         const response = yield* client.metadata([topic], true)
         const found = response.topics[0]
@@ -57,9 +57,9 @@ export const openTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
   topic: string
 ): Effect.fn.Return<number, ClientError> {
-  const [before] = (yield* client.atAny(() => client.metadata([topic]))).topics
+  const [before] = (yield* client.retry(() => client.metadata([topic]))).topics
   if (before?.errorCode === ErrorCode.NONE) return before.partitions.length
-  const [attempt] = (yield* client.atAny(() => client.metadata([topic], true))).topics
+  const [attempt] = (yield* client.retry(() => client.metadata([topic], true))).topics
   if (attempt?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) yield* requireRoom(client, topic)
   const found = yield* findOrCreate(client, topic)
   const all = found.partitions
@@ -79,7 +79,7 @@ export const previewTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
   topic: string
 ): Effect.fn.Return<number, ClientError> {
-  const [found] = (yield* client.atAny(() => client.metadata([topic]))).topics
+  const [found] = (yield* client.retry(() => client.metadata([topic]))).topics
   const code = found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   if (found !== undefined && code === ErrorCode.NONE) {
     if (yield* isPermitted(client, Operation.WRITE, topic)) return found.partitions.length
