@@ -1,6 +1,7 @@
 /**
- * Reads ranges of offsets to a known end, or fails. A response without records never ends a range, because a moved
- * leader, a quota and a slow archive all cause one. A range names its topic's id, so it cannot continue in a new topic.
+ * Fetches once from ranges of offsets, for `Reader.ts` and for callers that need one page or keep their own positions.
+ * A response without records never ends a range, because a moved leader, a quota and a slow archive all cause one.
+ * A range names its topic's id, so it cannot continue in a new topic.
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -25,7 +26,7 @@ import {
   resemblesGap
 } from "./RangeRead.ts"
 
-export { hasMoved, type Range }
+export type { Range }
 
 export interface Read extends RangeRead {
   readonly connection: Connection

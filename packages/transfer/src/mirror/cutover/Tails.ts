@@ -2,7 +2,8 @@
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ifOffered, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
-import { hasMoved, type Range, type Read, readRound } from "@chronik-effect/client/consume/RangeReader.ts"
+import { hasMoved } from "@chronik-effect/client/consume/RangeRead.ts"
+import { type Range, type Read, readRound } from "@chronik-effect/client/consume/RangeReader.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeProducersApi } from "@chronik-effect/core/protocol/messages/61_DescribeProducers.ts"
 import {
