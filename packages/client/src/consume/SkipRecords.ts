@@ -2,9 +2,12 @@
 import * as Effect from "effect/Effect"
 import type { TopicPartition } from "../admin/GroupAdmin.ts"
 import { readOffsets, STABLE } from "../admin/LogOffsets.ts"
-import type { ClientError } from "../connection/ClientError.ts"
+import { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { readPage } from "../jobs/Pages.ts"
+import { pageOf } from "./Page.ts"
+import { readNext } from "./RangeReader.ts"
+
+const PAGE_BYTES = 1024 * 1024
 
 /** Stops early at the end of the log, or at an open transaction. */
 export const skipRecords = Effect.fnUntraced(function* (
@@ -17,7 +20,9 @@ export const skipRecords = Effect.fnUntraced(function* (
   const { topicId } = yield* client.placement(topic)
   let [to, skipped] = [from, 0]
   for (let next = from; skipped < count && next < end;) {
-    const page = yield* readPage(client, { topic, topicId, partition, from: next, end })
+    const range = { topic, topicId, partition, from: next, end }
+    const page = pageOf(yield* readNext(client, range, { maxBytes: PAGE_BYTES, skipsGap: true }), range, PAGE_BYTES)
+    if (page instanceof ClientError) return yield* page
     for (const { offset } of page.records.slice(0, count - skipped)) [to, skipped] = [offset + 1, skipped + 1]
     next = page.end
   }
