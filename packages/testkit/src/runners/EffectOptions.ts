@@ -15,7 +15,10 @@ import type { TopicOptions } from "../api/Options.ts"
 export type Time = KitDuration | Exclude<Duration.Input, bigint>
 
 export interface KitConfig extends EffectOptions {
-  /** Topics that are ready for clients when the layer is built. A topic that already exists must match. */
+  /**
+   * Topics that are ready for clients when the layer is built. A `Topic` of `chronik-effect/topics` stands for its name.
+   * A topic that already exists must match.
+   */
   readonly topics?: ReadonlyArray<string | (Omit<TopicOptions, "config"> & { readonly config?: Configs })>
   /** The default timeout of every wait. Keep it below the test runner's timeout. Default: 4 seconds. */
   readonly waitTimeout?: Time
@@ -45,10 +48,16 @@ export const plainArguments = (method: string, args: ReadonlyArray<unknown>): Re
     return withFields(arg, (value, name) => (name === "timeout" ? plainTimeout(value) : value))
   })
 
+/** Whether this is a `Topic` of `chronik-effect/topics`. */
+export const isDefinition = (topic: unknown): topic is { readonly name: string } =>
+  Predicate.hasProperty(topic, "encode") && Predicate.hasProperty(topic, "decode")
+
+const plainTopic = (topic: unknown): unknown => (isDefinition(topic) ? topic.name : withFields(topic, plainOption))
+
 function plainKitOption(value: unknown, name: string): unknown {
   if (name === "waitTimeout") return plainTimeout(value)
   if (name === "fetchWait") return plainTime(value) === Number.POSITIVE_INFINITY ? "client" : plainTime(value)
-  if (name === "topics" && Array.isArray(value)) return value.map((topic) => withFields(topic, plainOption))
+  if (name === "topics" && Array.isArray(value)) return value.map(plainTopic)
   return plainOption(value, name)
 }
 

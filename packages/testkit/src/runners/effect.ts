@@ -42,15 +42,18 @@ import {
   type Fixture
 } from "./Fixture.ts"
 import { originalOf } from "./Original.ts"
+import { type TopicView, topicViewOf } from "./TypedTopic.ts"
 
 export { type Effectful, KitCallFailed, type KitError, WaitTimedOut } from "./Effectful.ts"
 export type { Time } from "./EffectOptions.ts"
+export type { TypedRecord, TypedTopic } from "./TypedTopic.ts"
 
 /** A scope closes the broker, so these members are left out. */
 type Lifetime = "close" | "failed" | typeof Symbol.asyncDispose
 
 /** The members whose types cannot be derived, mostly because a mapped type loses their type parameter. */
 interface Shared {
+  readonly topic: TopicView
   readonly requests: <A extends ApiName = ApiName>(
     filter?: RequestQuery<A>
   ) => Effect.Effect<Array<LoggedRequest<A>>, KitError>
@@ -91,7 +94,8 @@ export interface ForkConfig extends Omit<ForkOptions, keyof KitConfig>, KitConfi
 /** The options of `TestCluster.layer`. */
 export interface TestClusterConfig extends Omit<ClusterFixtureOptions, keyof KitConfig>, KitConfig {}
 
-const sharedOf = (kit: Broker | Cluster): Pick<Shared, "adminClient"> => ({
+const sharedOf = (kit: Broker | Cluster): Pick<Shared, "topic" | "adminClient"> => ({
+  topic: topicViewOf(kit),
   adminClient: Effect.map(
     Effect.promise(() => import("@chronik-effect/admin/index.ts")),
     ({ AdminClient }) => AdminClient.forBroker(kit)
