@@ -1,13 +1,14 @@
 /**
  * Runs `Membership.ts` against a group's coordinator. It outlasts any outage, but a member that is leaving gives up its
- * last commit after the client's timeout. It deliberately reads no records.
+ * last commit after the client's timeout, also if the broker is silent.
+ * It deliberately reads no records.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
-import type { ClientError } from "../connection/ClientError.ts"
+import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { RetryMsMax } from "../connection/Retry.ts"
 import { commit, heartbeat, type Identity, LEAVE_EPOCH, locate } from "./MemberCalls.ts"
@@ -28,6 +29,8 @@ export interface MemberOptions extends Identity {
 }
 
 const MEMBERSHIP_LOST: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH])
+/** They mean that the group was deleted, or has changed its protocol. Only a join tells which. */
+const GROUP_LOST: ReadonlySet<number> = new Set([ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.ILLEGAL_GENERATION])
 /** A request that keeps failing must not keep the others from their turn. */
 const RETRY_MS_MAX = 1_000
 const NOTICE_INTERVAL_MS = 10_000
@@ -38,8 +41,11 @@ export class Member {
   readonly #machine = new Membership()
   readonly #changed = Latch.makeUnsafe()
   readonly #renewed = Latch.makeUnsafe()
+  readonly #drained = Latch.makeUnsafe()
   #noticeAtMs: number | undefined
-  #giveUpAtMs: number | undefined
+  #giveUpAtMs = Number.POSITIVE_INFINITY
+  /** The last error, until a request succeeds. */
+  #trouble: ClientError | undefined
   #hasAsked = false
   #failure: ClientError | undefined
 
@@ -83,25 +89,54 @@ export class Member {
 
   /** Ends when the member has left. If it fails, the work on all partitions has ended too. */
   readonly run: Effect.Effect<void, ClientError> = Effect.gen({ self: this }, function* () {
-    for (;;) {
-      this.#changed.closeUnsafe()
-      const nowMs = this.#nowMs()
-      if (this.#machine.isDrained) this.#giveUpAtMs ??= nowMs + this.#client.timeoutMs
-      const step = this.#machine.next(nowMs)
-      if (step._tag === "Leave") break
-      if (step._tag === "Wait") yield* Effect.timeoutOption(this.#changed.await, step.untilMs - nowMs)
-      else yield* Effect.match(this.#request(step, nowMs), { onSuccess: this.#succeeded, onFailure: this.#failed })
-    }
-    if (this.#hasAsked) {
-      yield* Effect.catch(heartbeat(this.#client, this.#options, LEAVE_EPOCH, []), (error) =>
-        Effect.sync(() => {
-          if (this.#failure === undefined && !MEMBERSHIP_LOST.has(error.code))
-            this.#options.onNotice({ _tag: "NotLeft", error })
-        })
-      )
-    }
+    yield* Effect.raceFirst(this.#serve(), this.#giveUp())
+    if (this.#hasAsked) yield* this.#sendLeave()
     if (this.#failure !== undefined) return yield* this.#failure
   }).pipe(Effect.provideService(RetryMsMax, RETRY_MS_MAX))
+
+  #serve(): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function* () {
+      for (;;) {
+        this.#changed.closeUnsafe()
+        const nowMs = this.#nowMs()
+        const step = this.#machine.next(nowMs)
+        if (step._tag === "Leave") return
+        if (step._tag === "Wait") yield* Effect.timeoutOption(this.#changed.await, step.untilMs - nowMs)
+        else {
+          const onFailure = (error: ClientError): void => this.#failed(error, step.epoch)
+          yield* Effect.match(this.#request(step, nowMs), { onSuccess: this.#succeeded, onFailure })
+        }
+      }
+    })
+  }
+
+  #giveUp(): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function* () {
+      yield* this.#drained.await
+      yield* Effect.sleep(this.#client.timeoutMs)
+      const uncommitted = this.#machine.lost()
+      if (uncommitted.length > 0) this.#options.onNotice({ _tag: "Lost", error: this.#lateError(), uncommitted })
+    })
+  }
+
+  #sendLeave(): Effect.Effect<void> {
+    const duration = Math.max(RETRY_MS_MAX, this.#giveUpAtMs - this.#nowMs())
+    return heartbeat(this.#client, this.#options, LEAVE_EPOCH, []).pipe(
+      Effect.timeoutOrElse({ duration, orElse: () => Effect.fail(this.#lateError()) }),
+      Effect.match({
+        onSuccess: () => {},
+        onFailure: (error) => {
+          const isOut = MEMBERSHIP_LOST.has(error.code) || GROUP_LOST.has(error.code)
+          if (this.#failure === undefined && !isOut) this.#options.onNotice({ _tag: "NotLeft", error })
+        }
+      })
+    )
+  }
+
+  #lateError(): ClientError {
+    const { timeoutMs } = this.#client
+    return this.#trouble ?? clientError("timeout", `The coordinator did not respond within ${timeoutMs} ms.`)
+  }
 
   #nowMs(): number {
     return monotonicMsOf(this.#options.clock)
@@ -130,17 +165,18 @@ export class Member {
 
   readonly #succeeded = (): void => {
     this.#noticeAtMs = undefined
+    this.#trouble = undefined
     this.#dispatch()
   }
 
-  readonly #failed = (error: ClientError): void => {
+  #failed(error: ClientError, epoch: number): void {
     const [machine, nowMs] = [this.#machine, this.#nowMs()]
     const isStale = error.code === ErrorCode.STALE_MEMBER_EPOCH
-    const mayRecover = error.retriable || isStale
+    this.#trouble = error
     machine.failed(nowMs, isStale)
-    if (MEMBERSHIP_LOST.has(error.code) || (mayRecover && nowMs >= (this.#giveUpAtMs ?? Number.POSITIVE_INFINITY))) {
+    if (MEMBERSHIP_LOST.has(error.code) || (epoch > 0 && GROUP_LOST.has(error.code))) {
       this.#options.onNotice({ _tag: "Lost", error, uncommitted: machine.lost() })
-    } else if (!mayRecover) this.fail(error)
+    } else if (!error.retriable && !isStale) this.fail(error)
     else if (this.#noticeAtMs === undefined) this.#noticeAtMs = nowMs + NOTICE_INTERVAL_MS
     else if (nowMs >= this.#noticeAtMs) {
       this.#noticeAtMs = nowMs + 6 * NOTICE_INTERVAL_MS
@@ -152,6 +188,10 @@ export class Member {
   #dispatch(): void {
     const orders = this.#machine.takeOrders()
     if (orders.length > 0) this.#options.onOrders(orders)
+    if (this.#machine.isDrained) {
+      this.#giveUpAtMs = Math.min(this.#giveUpAtMs, this.#nowMs() + this.#client.timeoutMs)
+      this.#drained.openUnsafe()
+    }
     this.#changed.openUnsafe()
   }
 }

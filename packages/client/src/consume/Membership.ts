@@ -68,6 +68,8 @@ export class Membership {
   #commitAtMs = Number.NEGATIVE_INFINITY
   #resumeAtMs = Number.NEGATIVE_INFINITY
   #isLeaving = false
+  /** The kinds of requests take turns, so that a slow or failing one cannot hold back the others. */
+  #turn = 0
 
   /** Whether only commits stand between the member and its last step. */
   get isDrained(): boolean {
@@ -89,13 +91,18 @@ export class Membership {
     const dirty = this.#where(isDirty)
     const isAwaited = dirty.some((partition) => this.#claims.get(partition)!.phase === "stopped")
     const commitAtMs = dirty.length === 0 ? Number.POSITIVE_INFINITY : isAwaited ? nowMs : this.#commitAtMs
-    if (nowMs >= this.#heartbeatAtMs) return { _tag: "Heartbeat", epoch, owned: [...this.#claims.keys()] }
-    if (nowMs >= commitAtMs) {
-      const positions = dirty.map((partition) => ({ partition, offset: this.#claims.get(partition)!.finished }))
-      return { _tag: "Commit", epoch, positions }
-    }
     const partitions = this.#where(({ phase }) => phase === "locating")
-    if (partitions.length > 0) return { _tag: "Locate", epoch, partitions }
+    const positions = dirty.map((partition) => ({ partition, offset: this.#claims.get(partition)!.finished }))
+    const due: ReadonlyArray<Step | false> = [
+      nowMs >= this.#heartbeatAtMs && { _tag: "Heartbeat", epoch, owned: [...this.#claims.keys()] },
+      nowMs >= commitAtMs && { _tag: "Commit", epoch, positions },
+      partitions.length > 0 && { _tag: "Locate", epoch, partitions }
+    ]
+    for (let left = due.length; left > 0; left--) {
+      const step = due[this.#turn]
+      this.#turn = (this.#turn + 1) % due.length
+      if (step) return step
+    }
     return { _tag: "Wait", untilMs: Math.min(this.#heartbeatAtMs, commitAtMs) }
   }
 
@@ -109,7 +116,7 @@ export class Membership {
     this.#epoch = epoch
     this.leaseEndMs = sent.atMs + Math.max(LEASE_MS_MIN, LEASE_INTERVALS * intervalMs)
     const wasReleased = !this.#isLeaving && sent.owned.some((partition) => !this.#claims.has(partition))
-    this.#heartbeatAtMs = wasReleased ? nowMs : nowMs + Math.max(1, intervalMs)
+    this.#heartbeatAtMs = wasReleased ? nowMs : sent.atMs + Math.max(1, intervalMs)
     if (assigned !== undefined) this.#assigned = new Set(assigned)
     this.#reconcile()
   }
