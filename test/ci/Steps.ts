@@ -83,6 +83,11 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
       `${CACHED} ${KILL} --light --partitions 6 --rounds 4 --workloads queue,schemas ` +
         "--faults killJobsLeader,killCoordinator,killSchemasLeader,killWorkers"
     ),
+    step(
+      "kill-topics",
+      `${CACHED} ${KILL} --light --rounds 4 --workloads topics ` +
+        "--faults scaleConsumers,killConsumer,killEntriesLeader,pauseEntriesCoordinator"
+    ),
     step("fallbacks", "npm run test:platforms -- fallbacks"),
     step("manual", "npm run manual", "openssl"),
     release("release", withFlag("--except", Object.values(COSTLY_PARTS).flat())),
@@ -165,6 +170,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
       `${KILL} --rounds 20`,
       `${KILL} --rounds 20 --workloads producers,groups --recovery-ms 60000`,
       `${KILL} --rounds 10 --workloads schemas`,
+      `${KILL} --rounds 14 --workloads topics`,
       "npm run kill:queue -- --seed 1 --rounds 10"
     )
   ),

@@ -4,7 +4,7 @@
  * Each round injects one fault, or sometimes two (`cluster/Faults`). Every chosen fault gets a round before any gets
  * another. At the end, a cluster's nodes are killed and `cluster/Disks` compares their disks byte for byte.
  *
- *   npm run kill:cluster -- [--workloads records,queue,schemas | producers,groups] [--minutes 10 | --rounds N]
+ *   npm run kill:cluster -- [--workloads records,queue,schemas,topics | producers,groups] [--minutes 10 | --rounds N]
  *     [--seed N] [--faults kill,sleep] [--stands-ms 40000] [--light] [--partitions 12] [--large-every N]
  *     [--recovery-ms 2000] [--delayed 100000]
  */
@@ -23,9 +23,10 @@ import { producers } from "./workloads/Producers.ts"
 import { queue } from "./workloads/Queue.ts"
 import { records } from "./workloads/Records.ts"
 import { schemas } from "./workloads/Schemas.ts"
+import { topics } from "./workloads/Topics.ts"
 import { type Totals, WAIT_MS_MAX, type Workload } from "./workloads/Workload.ts"
 
-const WORKLOADS: Readonly<Record<string, Workload>> = { records, queue, schemas, producers, groups }
+const WORKLOADS: Readonly<Record<string, Workload>> = { records, queue, schemas, topics, producers, groups }
 const ALL_DOWN_MS_MAX = 3_000
 
 export interface ClusterOptions extends RoundOptions {

@@ -9,9 +9,9 @@ import type { Writer } from "../cluster/Writer.ts"
 export const WAIT_MS_MAX = 120_000
 
 export interface LoadOptions {
-  /** Slows down `records`, `queue` and `schemas`, so that they fit on a small host together. */
+  /** Slows down `records`, `queue`, `schemas` and `topics`, so that they fit on a small host together. */
   readonly light?: boolean | undefined
-  /** Divides the request rates of those workloads, and of `tiered` and `compacted`. */
+  /** Divides the request rates of `records`, `queue`, `schemas`, `tiered` and `compacted`. */
   readonly slowdown?: number | undefined
   /** The number of delayed jobs that `queue` sends, over about a minute. */
   readonly delayed?: number | undefined
