@@ -2,12 +2,13 @@
  * The servers that the benchmarks compare: chronik-effect, Apache Kafka and the baselines. Each runs as one node or as a
  * cluster on this host, in its own folder.
  */
+
 import type { ChildProcess } from "node:child_process"
 import { mkdirSync, readFileSync } from "node:fs"
 import { connect } from "node:net"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
-import { createTopic, deleteTopic, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, deleteTopic, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { retrying } from "@chronik-effect/client/connection/Retry.ts"
 import * as Effect from "effect/Effect"
@@ -15,6 +16,7 @@ import { freeNodePorts, launchKafka, type Settings } from "../kafka/Launcher.ts"
 import { untilReady } from "../kafka/Ready.ts"
 import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { hasExited, killAll, spawnLogged } from "../support/Children.ts"
+import { listOffset } from "../support/Offsets.ts"
 import { freePort } from "../support/Ports.ts"
 import { PATHS, residentMb } from "./Host.ts"
 

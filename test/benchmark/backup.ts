@@ -7,6 +7,7 @@
  * aborted. With `--interrupt`, each command is stopped by SIGKILL and by SIGINT, and then resumed. The run needs free
  * disk space of four times the topic's size.
  */
+
 import assert from "node:assert/strict"
 import { spawn } from "node:child_process"
 import { createHash, type Hash, randomBytes } from "node:crypto"
@@ -24,6 +25,7 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { lastStableOffset } from "../support/Offsets.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { createTopic, produceRequest } from "../support/raw/Requests.ts"
 import { TransactionClient } from "../support/raw/TransactionClient.ts"
@@ -97,7 +99,7 @@ async function fill(broker: BrokerProcess): Promise<ReadonlyArray<string>> {
 const hashesOf = (client: KafkaClient, topic: string) =>
   Effect.forEach(PARTITIONS, (partition) =>
     Effect.gen(function* () {
-      const end = yield* Admin.lastStableOffset(client, topic, partition)
+      const end = yield* lastStableOffset(client, topic, partition)
       const hash = createHash("sha256")
       for (let from = 0; from < end;) {
         const page = yield* readPage(client, { topic, partition, from, end })
@@ -158,7 +160,7 @@ try {
   const restoredShare = (client: KafkaClient) =>
     Effect.gen(function* () {
       const exists = (yield* Admin.listTopics(client)).some(({ name }) => name === TOPIC)
-      return exists ? (yield* Admin.lastStableOffset(client, TOPIC, 0)) / recordsPerPartition : 0
+      return exists ? (yield* lastStableOffset(client, TOPIC, 0)) / recordsPerPartition : 0
     })
   await complete(["restore", folder, "-b", target.bootstrap], () => on(target, restoredShare))
   assert.deepEqual(await on(target, (client) => hashesOf(client, TOPIC)), expected)

@@ -9,11 +9,12 @@
  * rounds. The client shares the host and also encrypts, so the broker's CPU time says more about the broker than the
  * throughput does.
  */
+
 import { randomBytes } from "node:crypto"
 import { readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
-import { createTopic, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { retrying } from "@chronik-effect/client/connection/Retry.ts"
 import { type ProduceLane, produceLane } from "@chronik-effect/client/produce/Produce.ts"
@@ -24,6 +25,7 @@ import { renderTable } from "../../packages/cli/src/render/table.ts"
 import { missingForKafka } from "../kafka/Jars.ts"
 import { launchKafka, type Settings } from "../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { listOffset } from "../support/Offsets.ts"
 import { asProperties, KAFKA_RETENTION, OURS, RETENTION, SOCKET_BUFFERS } from "./Candidates.ts"
 import { buildBundle, cpuMs, describeHost, PATHS, untilIdle } from "./Host.ts"
 import { WARM_UP_SECONDS_MIN, warmUp } from "./WarmUp.ts"

@@ -1,9 +1,10 @@
 /** What operators do, on real nodes that are old. The tests of one age share a cluster, and each leaves it healthy. */
+
 import { rmSync } from "node:fs"
 import { join } from "node:path"
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import { openBrowser, openPage } from "../../packages/console/test/Browser.ts"
@@ -11,6 +12,7 @@ import { ask, balanced, leaderOf, untilHealthy } from "../durability/cluster/Clu
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
 import { CommandProcess, expectSuccess } from "../support/CommandProcess.ts"
 import { Nodes } from "../support/cluster/Nodes.ts"
+import { listOffset } from "../support/Offsets.ts"
 import { makeProducer } from "../support/Producer.ts"
 import { readPartition } from "../support/ReadRecords.ts"
 import { differenceFrom, differenceInRecords } from "./OldChecks.ts"

@@ -2,10 +2,12 @@
  * Reads all values of a partition in order with the built-in client, which checks each batch's CRC. A value's index is
  * its offset, and an offset without a record stays empty.
  */
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
+import { EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { Effect } from "effect"
 import { type Contact, clientOptions } from "./cluster/Contact.ts"
+import { listOffset } from "./Offsets.ts"
 import { readPartition as readRecords } from "./ReadRecords.ts"
 
 export const readPartition = (

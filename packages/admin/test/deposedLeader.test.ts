@@ -1,12 +1,14 @@
 /** The reader of offsets, against real leaders. */
-import { END, offsetOn } from "@chronik-effect/client/admin/LogOffsets.ts"
-import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
+import { END } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { startCluster } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
+import { listOffset, offsetOn } from "../../../test/support/Offsets.ts"
 
 const topic = "orders"
 const start = () =>

@@ -6,6 +6,7 @@ import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import { describe, expect, it } from "vitest"
+import { listOffset } from "../../../test/support/Offsets.ts"
 import { makeProducer } from "../../../test/support/Producer.ts"
 import { readPartition } from "../../../test/support/ReadRecords.ts"
 import { type Broker, startBroker } from "../src/index.ts"
@@ -22,7 +23,7 @@ const produce = (client: KafkaClient, texts: ReadonlyArray<string>) =>
 
 const consume = (client: KafkaClient) =>
   Effect.gen(function* () {
-    const end = yield* Admin.listOffset(client, "t", 0, Admin.LATEST)
+    const end = yield* listOffset(client, "t", 0, Admin.LATEST)
     const records = yield* readPartition(client, "t", 0, 0, end)
     return records.map((record) => Buffer.from(record.value!).toString())
   })

@@ -1,7 +1,6 @@
 /** A small archive that real nodes write: tiered and untiered topics, transactions, a group, pages and two timelines. */
 
 import { storedOffsets, storeOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
-import { lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
@@ -9,6 +8,7 @@ import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect, type Scope } from "effect"
 import { MemoryStore } from "../../../packages/transfer/test/objects/MemoryStore.ts"
+import { lastStableOffset } from "../../support/Offsets.ts"
 import { readPartition } from "../../support/ReadRecords.ts"
 import { createTopic } from "../../support/raw/Requests.ts"
 import { TransactionClient } from "../../support/raw/TransactionClient.ts"

@@ -1,11 +1,13 @@
 /** Reads the tiered topic from its start. The failing store may delay the reader, but must never make it skip a record. */
+
 import assert from "node:assert/strict"
-import { EARLIEST, EARLIEST_LOCAL, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST, EARLIEST_LOCAL } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { collectRecords, fetchOnce, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
+import { listOffset } from "../../support/Offsets.ts"
 import { ACCOUNTS, type History } from "./History.ts"
 
 const LIMITS = { maxBytes: 16_384, minBytes: 1, maxWaitMs: 500 }

@@ -1,12 +1,14 @@
 /** Sets up the drill's secured cluster, and reads back what a restored one has. */
+
 import assert from "node:assert/strict"
 import { type AclAsked, type AdminApi, connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
-import { LATEST, lastStableOffset, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { Effect } from "effect"
 import type { Nodes } from "../../support/cluster/Nodes.ts"
+import { lastStableOffset, listOffset } from "../../support/Offsets.ts"
 import { readPartition } from "../../support/ReadRecords.ts"
 import {
   ACCOUNTS,

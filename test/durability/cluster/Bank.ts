@@ -9,11 +9,12 @@
  */
 
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { LATEST, lastStableOffset, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Effect } from "effect"
 import { type Cluster, clientOptions, patienceOf } from "../../support/cluster/Contact.ts"
+import { lastStableOffset, listOffset } from "../../support/Offsets.ts"
 import { readPartition } from "../../support/ReadRecords.ts"
 import { ACCOUNTS_PARTITIONS, BankViolation, Ledger, sidesOf, VOID } from "./Ledger.ts"
 import { type Forget, forgetAll, Receipts } from "./Receipts.ts"

@@ -1,9 +1,10 @@
 /** Reads a group's commits for one partition from `__consumer_offsets`, in order and with their timestamps. */
 
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { decodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
 import { Effect } from "effect"
 import type { Contact } from "../../support/cluster/Contact.ts"
+import { listOffset } from "../../support/Offsets.ts"
 import { readPartition } from "../../support/ReadRecords.ts"
 import { ask } from "./Cluster.ts"
 

@@ -2,11 +2,12 @@
 
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
-import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { CLOCK_PARTITION, retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { Effect } from "effect"
+import { listOffset } from "../../support/Offsets.ts"
 
 /** Returns the end offset of each partition. A missing topic has none. */
 export const endsOf = Effect.fnUntraced(function* (client: KafkaClient, topic: string) {

@@ -1,11 +1,13 @@
 /** Compares the sent jobs with the workers' journals and with the queue's topics. */
+
 import { join } from "node:path"
-import { EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type Content, splitHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
 import type { Contact } from "../../support/cluster/Contact.ts"
+import { listOffset } from "../../support/Offsets.ts"
 import { readPartition } from "../../support/ReadRecords.ts"
 import { ask } from "../cluster/Cluster.ts"
 import type { Forget } from "../cluster/Receipts.ts"

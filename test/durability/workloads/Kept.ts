@@ -2,9 +2,11 @@
  * Topics that retention leaves alone: a tiered and a compacted one. Each partition has one `cluster/Writer`, so record
  * `n` is at offset `n`, and its whole history can be checked without remembering it.
  */
-import { EARLIEST_LOCAL, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
+import { EARLIEST_LOCAL } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { Contact } from "../../support/cluster/Contact.ts"
 import { NODES } from "../../support/cluster/Nodes.ts"
+import { listOffset } from "../../support/Offsets.ts"
 import { readPartition } from "../../support/readPartition.ts"
 import { eventually, untilSuccess } from "../../support/Until.ts"
 import { ask, makeTopic, makeWriters } from "../cluster/Cluster.ts"

@@ -1,5 +1,6 @@
 /** Real nodes on simulated hosts, with the settings that `serve` makes of their flags. */
-import { EARLIEST, lastStableOffset, listOffset, listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
+import { EARLIEST, listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { Archive, type SyncFailed } from "@chronik-effect/server/archive/service/Archive.ts"
@@ -7,6 +8,7 @@ import { Cause, Context, Effect, Exit, References, type Scope } from "effect"
 import { parse } from "../../../packages/cli/src/args/Command.ts"
 import { ROOT } from "../../../packages/cli/src/Commands.ts"
 import { resolveSettings } from "../../../packages/cli/src/settings/Sources.ts"
+import { lastStableOffset, listOffset } from "../../support/Offsets.ts"
 import { readPartition } from "../../support/ReadRecords.ts"
 import { Violation } from "../check/Checker.ts"
 import { ServerCluster } from "../server/ServerCluster.ts"

@@ -2,8 +2,9 @@
  * A backup and a restore in the simulated cluster, each with a leader failure in the middle. The backup's files are
  * real.
  */
+
 import { rmSync } from "node:fs"
-import { createTopic, lastStableOffset, topicConfigs } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, topicConfigs } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { copyTopics } from "@chronik-effect/transfer/backup/BackupCopy.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
@@ -13,6 +14,7 @@ import { Clock, Effect, Exit } from "effect"
 import { afterAll, expect, it } from "vitest"
 import { TerminalProgress } from "../../../packages/cli/src/render/TerminalProgress.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { lastStableOffset } from "../../support/Offsets.ts"
 import { makeProducer } from "../../support/Producer.ts"
 import { readPartition } from "../../support/ReadRecords.ts"
 import { playScene, type Scene } from "./scenes/Scene.ts"

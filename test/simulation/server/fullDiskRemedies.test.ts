@@ -1,15 +1,17 @@
 /** Every remedy that `disk-full` and the manual name works while all disks are full. */
+
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { alterConfigs, type ConfigChange } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { deleteOffsets, listGroups, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { deleteShareOffsets, setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
-import { createTopic, deleteRecords, deleteTopic, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, deleteRecords, deleteTopic, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { deleteGroupAndRetries } from "@chronik-effect/client/letters/GroupDeletion.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, type Scope } from "effect"
 import { expect, test } from "vitest"
+import { listOffset } from "../../support/Offsets.ts"
 import { makeProducer } from "../../support/Producer.ts"
 import { SHARE_GROUP, ShareWorld } from "./clients/ShareWorld.ts"
 import { diskProblemAt } from "./HealthyMajority.ts"

@@ -53,8 +53,8 @@ const rejection = (
 const ownerOf = ({ kind, name }: ConfigResource): Destination =>
   toConfigOwner({ resourceType: RESOURCE_TYPES[kind], resourceName: name })
 
-/** The documentation is most of a response. */
-type Wanted = { readonly omitsDocumentation?: boolean }
+/** The documentation and the synonyms are most of a response. */
+type Wanted = { readonly omitsDocumentation?: boolean; readonly omitsSynonyms?: boolean }
 
 /** Returns all configs of the resource, sorted by name. */
 export const describeConfigs = (
@@ -82,7 +82,7 @@ export const configuredGroups = (client: KafkaClient): Effect.Effect<ReadonlyArr
 export const describeConfigsAt = (
   connection: Connection,
   resource: ConfigResource,
-  { omitsDocumentation }: Wanted = {}
+  { omitsDocumentation, omitsSynonyms }: Wanted = {}
 ): Effect.Effect<ReadonlyArray<DescribedConfig>, ClientError> =>
   Effect.gen(function* () {
     const asked = {
@@ -92,7 +92,7 @@ export const describeConfigsAt = (
     }
     const response = yield* connection.request(DescribeConfigsApi, {
       resources: [asked],
-      includeSynonyms: true,
+      includeSynonyms: !omitsSynonyms,
       includeDocumentation:
         !omitsDocumentation && Number(connection.versionOf(DescribeConfigsApi)) >= DOCUMENTATION_FROM
     })

@@ -25,7 +25,7 @@ const askLeaders = (
   )
 }
 
-/** Like `Admin.listOffset`, without retries. */
+/** Asks each leader once, without retries. */
 export const boundsAt = (
   client: KafkaClient,
   topic: string,

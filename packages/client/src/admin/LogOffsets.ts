@@ -1,5 +1,6 @@
 /**
  * The one reader of a partition's offsets. Its three entrances differ only in what they do about a missing result.
+ * Each takes a list. There is deliberately no form for one partition, because callers would loop over it.
  *
  * - A request names the leader's epoch, so a broker that has missed an election rejects it instead of returning an old
  *   end. That needs metadata from a broker that knows of the election.
@@ -169,22 +170,3 @@ export const readOffsets = <Q extends Queries>(
       call: (connection, led) => request(connection, led, query, client.timeoutMs)
     })
   ) as Effect.Effect<ReadonlyArray<Offsets<Q>>, ClientError>
-
-/** Like `readOffsets`, for one partition. */
-export const offsetsOf = <Q extends Queries>(
-  client: KafkaClient,
-  { topic, partition }: Place,
-  queries: Q
-): Effect.Effect<Offsets<Q>, ClientError> =>
-  Effect.map(readOffsets(client, [{ topic, partition }], queries), ([offsets]) => offsets!)
-
-/** Like `offsetsOn`, for one offset. */
-export const offsetOn = (
-  connection: Connection,
-  place: Place,
-  query: Query,
-  timeoutMs = 0
-): Effect.Effect<number, ClientError> =>
-  Effect.flatMap(request(connection, [place], query, timeoutMs), ([bound]) =>
-    isError(bound) ? Effect.fail(bound) : Effect.succeed(bound!.offset)
-  )

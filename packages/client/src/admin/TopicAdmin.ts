@@ -1,5 +1,5 @@
 /**
- * Client calls that create, list, describe and delete topics, and look up partition offsets.
+ * Client calls that create, list, describe and delete topics, and delete their records.
  */
 
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
@@ -15,7 +15,7 @@ import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, notRetriable } from "../connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "../connection/KafkaClient.ts"
 import { atEveryLeader, type LeaderCall } from "../connection/Leaders.ts"
-import { LATEST, offsetsOf, PAGED } from "./LogOffsets.ts"
+import { PAGED } from "./LogOffsets.ts"
 
 export { EARLIEST, EARLIEST_LOCAL, LATEST } from "./LogOffsets.ts"
 
@@ -225,32 +225,4 @@ export const topicConfigs = (
       }
       return result.configs.map((config) => ({ name: config.name, value: config.value, source: config.configSource }))
     })
-  )
-
-const READ_COMMITTED = 1
-
-/**
- * Returns the last stable offset, which is how far a read_committed consumer can read. An open transaction holds it
- * back.
- */
-export const lastStableOffset = (
-  client: KafkaClient,
-  name: string,
-  partition: number
-): Effect.Effect<number, ClientError> => listOffset(client, name, partition, LATEST, READ_COMMITTED)
-
-/**
- * Returns an offset of one partition: `EARLIEST`, `LATEST`, or the offset of the first record at or after a time in
- * milliseconds.
- */
-export const listOffset = (
-  client: KafkaClient,
-  name: string,
-  partition: number,
-  timestamp: number,
-  isolationLevel = 0
-): Effect.Effect<number, ClientError> =>
-  Effect.map(
-    offsetsOf(client, { topic: name, partition }, { offset: { timestamp, isolationLevel } }),
-    ({ offset }) => offset
   )

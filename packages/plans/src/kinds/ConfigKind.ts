@@ -112,9 +112,11 @@ const lookAtValues = Effect.fnUntraced(function* (
       })
   )
   const isForAll = change.kind === "broker" && change.name === ""
+  // For a topic or a group, the synonyms only say what a config is reset to.
+  const omitsSynonyms = change.kind !== "broker" && !edits.values().some((text) => text === null)
   const described = yield* look(
     { _tag: "configs", kind: change.kind, name: change.name },
-    isForAll ? ofBroker : ConfigAdmin.describeConfigs(client, change, { omitsDocumentation: true })
+    isForAll ? ofBroker : ConfigAdmin.describeConfigs(client, change, { omitsDocumentation: true, omitsSynonyms })
   )
   if (described === undefined) return unknownTransition(edits)
   if (change.kind === "broker") return brokerTransition(described, isForAll, edits)

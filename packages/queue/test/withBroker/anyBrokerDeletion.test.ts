@@ -2,7 +2,7 @@
 
 import { deleteGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { setShareOffsets, shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
-import { deleteTopic, EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { deleteTopic, EARLIEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { header } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
@@ -12,6 +12,7 @@ import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { appendSkip } from "@chronik-effect/testkit/operations/ClockJobs.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
+import { listOffset } from "../../../../test/support/Offsets.ts"
 import { makeProducer } from "../../../../test/support/Producer.ts"
 import { anyBroker, setUp } from "./Fixture.ts"
 

@@ -1,7 +1,7 @@
 /** The queue passes over no job at the limit of a read, and deletes none while it is in doubt. */
 
 import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
-import { EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { Owners } from "@chronik-effect/client/jobs/Owners.ts"
@@ -14,6 +14,7 @@ import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { appendSkip } from "@chronik-effect/testkit/operations/ClockJobs.ts"
 import { Effect } from "effect"
 import { afterAll, afterEach, expect, it } from "vitest"
+import { listOffset } from "../../../../test/support/Offsets.ts"
 import { makeProducer } from "../../../../test/support/Producer.ts"
 import { fetchPages, stableProgress } from "../../src/mover/WaitReader.ts"
 import { range, setUp } from "./Fixture.ts"

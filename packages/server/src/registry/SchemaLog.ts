@@ -6,10 +6,11 @@
  * A load first reads the topic's tombstones, so that it never holds the schemas that were deleted.
  */
 
-import { offsetOn, STABLE, START } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { type Offsets, offsetsOn, type Queries, STABLE, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { isError } from "@chronik-effect/client/connection/Leaders.ts"
 import { type Fetched, fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import { assert, costlyAssertions, rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
@@ -56,6 +57,15 @@ interface Placement {
 }
 
 const placeOf = ({ leaderEpoch }: Placement) => ({ topic: SCHEMAS_TOPIC, partition: 0, leaderEpoch })
+
+const boundsOn = <Q extends Queries>(
+  connection: Connection,
+  placement: Placement,
+  queries: Q
+): Effect.Effect<Offsets<Q>, ClientError> =>
+  Effect.flatMap(offsetsOn(connection, [placeOf(placement)], queries, TIMEOUT_MS), ([found]) =>
+    isError(found) ? Effect.fail(found) : Effect.succeed(found!)
+  )
 
 /** The first pass of a load. Another leader's log may lack these tombstones, so they are valid for one placement. */
 interface Survey {
@@ -175,8 +185,8 @@ export class SchemaLog {
           ? Effect.failSync(() => new NotCaughtUp({ reason: "closed" }))
           : Effect.succeed(this.#queries)
       ),
-      Effect.flatMap((connection) => offsetOn(connection, placeOf(placement), STABLE, TIMEOUT_MS)),
-      Effect.flatMap((end) => this.reached(end))
+      Effect.flatMap((connection) => boundsOn(connection, placement, { end: STABLE })),
+      Effect.flatMap(({ end }) => this.reached(end))
     )
     yield* Effect.raceFirst(
       reachEnd,
@@ -291,8 +301,7 @@ export class SchemaLog {
       if (!(yield* this.#canContinue(placement, fetchFrom))) this.#startOver(topicId)
       const replayed = this.#replayed
       if (replayed.offset === undefined) {
-        const start = yield* offsetOn(queries, placeOf(placement), START, TIMEOUT_MS)
-        const end = yield* offsetOn(queries, placeOf(placement), STABLE, TIMEOUT_MS)
+        const { start, end } = yield* boundsOn(queries, placement, { start: START, end: STABLE })
         replayed.survey = { placement, tombstones: new Tombstones(start, end, MEMORY.cleanerBytes), offset: start }
         replayed.offset = start
       }

@@ -7,7 +7,7 @@ import {
   lookUpGroup,
   membersOf
 } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { END, readOffsets } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
@@ -72,7 +72,7 @@ export const lagAt = Effect.fnUntraced(function* (
   { topic, partition }: TopicPartition,
   offset: number
 ) {
-  const latest = yield* listOffset(client, topic, partition, LATEST)
+  const { latest } = (yield* readOffsets(client, [{ topic, partition }], { latest: END }))[0]!
   if (offset >= latest) return { end: latest, lag: 0 }
   const { start, stable, end } = (yield* boundsOf(client, [{ topic, partition }]))[0]!
   const from = Math.max(start, offset)

@@ -1,5 +1,5 @@
 /** What the kit's waits do about jobs in wait topics, which their group does not read. */
-import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { END, readOffsets } from "@chronik-effect/client/admin/LogOffsets.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import {
@@ -71,8 +71,8 @@ export const skipBackoff = Effect.fnUntraced(function* (
     const nowMs = yield* Clock.currentTimeMillis
     // A retry that is due, or that has run since the view was taken, may end the caller's wait.
     if (ends.length === 0 || ends.some((endMs) => endMs <= nowMs)) continue
-    if ((yield* listOffset(client, topic, 0, LATEST)) !== view.positions.find((one) => one.topic === topic)?.end)
-      continue
+    const [log] = yield* readOffsets(client, [{ topic, partition: 0 }], { end: END })
+    if (log!.end !== view.positions.find((one) => one.topic === topic)?.end) continue
     yield* appendSkip(client, name, ends.reduce((a, b) => Math.max(a, b)) - nowMs + 1)
     harness.skippedBackoffs++
   }

@@ -3,8 +3,8 @@
  * `import.source` says how far a run got, so every step can be repeated.
  */
 
+import { END, PAGED, readOffsets } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
-import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
@@ -49,8 +49,6 @@ import { performSteps } from "./RestoreSteps.ts"
 type Failure = ClientError | TransferError | ArchiveError | StoreError
 
 interface Plan extends ChosenTarget, TopicShape, Marked {}
-
-const CONCURRENT = { concurrency: 16 } as const
 
 export const archivedBytes = ({ targets }: Choice): number =>
   bytesOf(targets.flatMap(({ point, topic }) => logsOf(point.catalog, topic).flatMap(({ extents }) => extents)))
@@ -214,9 +212,9 @@ const checkExisting = Effect.fnUntraced(function* (
   if (partitions.length > topic.partitions)
     return yield* conflict(`its partition count is ${partitions.length}, not ${topic.partitions}`)
   if (current !== undefined) return
-  const endOf = (partition: number) => Admin.listOffset(client, name, partition, Admin.LATEST)
-  const ends = yield* Effect.forEach(partitions.keys(), endOf, CONCURRENT)
-  if (ends.some((end) => end > 0)) return yield* Effect.fail(hasHeldRecords(plan))
+  const places = partitions.map((_, partition) => ({ topic: name, partition }))
+  const logs = yield* readOffsets(client, places, { end: END }, PAGED)
+  if (logs.some(({ end }) => end > 0)) return yield* Effect.fail(hasHeldRecords(plan))
 })
 
 /** Each topic gets the offsets of its own point. A share group gets its configs from the newest point that it needs. */

@@ -10,7 +10,7 @@ import {
   storedOffsets,
   storeOffsets
 } from "@chronik-effect/client/admin/GroupPositions.ts"
-import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { PAGED, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -161,8 +161,9 @@ const warnOfDeleted = Effect.fnUntraced(function* (
   progress: Progress
 ): Effect.fn.Return<void, ClientError> {
   const warned = new Set<string>()
-  for (const { group, topic, partition, offset } of offsets) {
-    if (warned.has(topic) || offset >= (yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST))) continue
+  const logs = yield* readOffsets(client, offsets, { start: START }, PAGED)
+  for (const [at, { group, topic, offset }] of offsets.entries()) {
+    if (warned.has(topic) || offset >= logs[at]!.start) continue
     warned.add(topic)
     warnOf(progress, { _tag: "group-records-deleted", group, topic })
   }

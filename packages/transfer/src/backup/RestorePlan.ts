@@ -6,6 +6,7 @@
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import { fencedNodes } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { defaultFactorOf } from "@chronik-effect/client/admin/ClusterGrowth.ts"
+import { END, PAGED, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -333,7 +334,8 @@ const checkExistingTopic = Effect.fnUntraced(function* (
   }
   const each = <A, E>(call: (partition: number) => Effect.Effect<A, E>) =>
     Effect.forEach(saved.partitions.keys(), call, { concurrency: CONCURRENCY })
-  const ends = yield* each((partition) => Admin.listOffset(client, topic, partition, Admin.LATEST))
+  const places = saved.partitions.map((_, partition) => ({ topic, partition }))
+  const ends = (yield* readOffsets(client, places, { end: END }, PAGED)).map(({ end }) => end)
   if (saved.current !== undefined || ends.every((end) => end === 0)) return { state: "unfinished", restored: ends }
   const isUnfinished = isOpenRestore(yield* Admin.topicConfigs(client, topic))
   // An earlier run may also have appended the job queue's translated marks.
@@ -348,7 +350,8 @@ const checkExistingTopic = Effect.fnUntraced(function* (
       const [expected, endOffset] = [saved.partitions[partition]!, restored[partition]!]
       const differs = conflict(`partition ${partition} does not match the backup`)
       if (isUnfinished ? endOffset > expected.records : endOffset !== expected.records) return yield* differs
-      const startOffset = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
+      // Retention can move the start while the other partitions are compared.
+      const { startOffset } = (yield* readOffsets(client, [{ topic, partition }], { startOffset: START }))[0]!
       const target = { topic, topicId: existing.topicId, partition }
       const equal = yield* countEqual(client, target, expected, { startOffset, endOffset }, progress)
       // An unfinished restore must have every record below its end offset. After a finished restore, compaction and

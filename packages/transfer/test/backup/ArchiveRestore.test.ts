@@ -21,6 +21,7 @@ import { Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { lastStableOffset, listOffset } from "../../../../test/support/Offsets.ts"
 import { onImports } from "../../../../test/support/PrivateFaults.ts"
 import { makeProducer } from "../../../../test/support/Producer.ts"
 import { readPartition } from "../../../../test/support/ReadRecords.ts"
@@ -63,8 +64,8 @@ const send = (topic: string) =>
 const logOf = (topic: string, partition = 0) =>
   on(
     Effect.fnUntraced(function* (client) {
-      const start = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
-      const end = yield* Admin.lastStableOffset(client, topic, partition)
+      const start = yield* listOffset(client, topic, partition, Admin.EARLIEST)
+      const end = yield* lastStableOffset(client, topic, partition)
       const records = yield* readPartition(client, topic, partition, start, end)
       const isChanged = ({ offset, value, timestamp }: (typeof records)[number]) =>
         Buffer.from(value!).toString() !== String(offset) || timestamp !== START_MS

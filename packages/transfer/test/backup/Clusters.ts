@@ -1,4 +1,5 @@
 /** The source and the target of a test file about backups. Importing this file starts them before its tests. */
+
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -12,6 +13,7 @@ import { startCluster } from "@chronik-effect/testkit/index.ts"
 import { Effect, type Scope } from "effect"
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, vi } from "vitest"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { lastStableOffset, listOffset } from "../../../../test/support/Offsets.ts"
 import { makeProducer } from "../../../../test/support/Producer.ts"
 import { readPartition } from "../../../../test/support/ReadRecords.ts"
 import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
@@ -62,13 +64,13 @@ export const record = (value: string | Uint8Array, timestamp = Date.now()) => ({
 export const contentOf = (broker: Pick<EmbeddedBroker, "bootstrap">, topic: string, partition = 0) =>
   on(broker, (client) =>
     Effect.gen(function* () {
-      const start = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
+      const start = yield* listOffset(client, topic, partition, Admin.EARLIEST)
       const records = yield* readPartition(
         client,
         topic,
         partition,
         start,
-        yield* Admin.lastStableOffset(client, topic, partition)
+        yield* lastStableOffset(client, topic, partition)
       )
       const text = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString("latin1"))
       return records.map(({ timestamp, key, value, headers }) => ({

@@ -1,4 +1,5 @@
 /** What the broker and the other commands do with a mirrored topic. */
+
 import { readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
@@ -16,6 +17,7 @@ import { Context, Effect, Exit, Scope } from "effect"
 import { afterAll, expect, it, onTestFinished } from "vitest"
 import { temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { listOffset } from "../../../../test/support/Offsets.ts"
 import { openNode } from "../../../../test/support/OpenNode.ts"
 import { Peer } from "../../../../test/support/raw/Peer.ts"
 import {
@@ -155,9 +157,7 @@ it("applies retention only after the cutover, by the records' own times", async 
   const topic = await createTopic(peer, "aged", { ...MARK, "retention.ms": "86400000" })
   await write(topic, [one(0, "k", "old", 1_000), placeholderFor(one(1, "k", "", 1_000)), batchAt([5])])
   const start = () =>
-    run(
-      Effect.andThen(Context.get(node.services, Retention).round, Admin.listOffset(client, "aged", 0, Admin.EARLIEST))
-    )
+    run(Effect.andThen(Context.get(node.services, Retention).round, listOffset(client, "aged", 0, Admin.EARLIEST)))
   expect(await start()).toBe(0)
   await cutOver(topic)
   expect(await start()).toBe(5)

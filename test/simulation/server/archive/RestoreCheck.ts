@@ -1,12 +1,14 @@
 /** Restores a new cluster while its nodes crash and the store fails, and compares what clients read with the point. */
+
 import { isDeepStrictEqual } from "node:util"
 import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
-import { EARLIEST, lastStableOffset, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { planOf } from "@chronik-effect/server/restore/Plan.ts"
 import { Context, Effect } from "effect"
+import { lastStableOffset, listOffset } from "../../../support/Offsets.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { Violation } from "../../check/Checker.ts"
 import { exponential } from "../../kernel/Draw.ts"

@@ -3,7 +3,7 @@
  * They use both transactions v1, which adds partitions explicitly, and v2 (KIP-890), which adds them implicitly.
  */
 
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -19,6 +19,7 @@ import { EndTxnApi } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
 import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_TxnOffsetCommit.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
+import { listOffset } from "../../../support/Offsets.ts"
 import { exponential } from "../../kernel/Draw.ts"
 import { BANK, type ClientWorld } from "./ClientWorld.ts"
 import { committedOffset, readCommitted } from "./CommittedReads.ts"

@@ -4,7 +4,7 @@
  */
 
 import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { createTopic, deleteTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, deleteTopic, EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -12,6 +12,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
+import { listOffset } from "../../../support/Offsets.ts"
 import { makeProducer } from "../../../support/Producer.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { Violation } from "../../check/Checker.ts"

@@ -1,12 +1,13 @@
 /** Consumers that follow one partition as it grows, or read everything. */
 
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
+import { listOffset } from "../../../support/Offsets.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import type { SeenRecord } from "../RecordHistory.ts"
 import { type ClientWorld, idOf, nameOf, type Place } from "./ClientWorld.ts"

@@ -1,10 +1,11 @@
 /** Accepts the records that a share group has left, and checks that every record is then accepted or a dead letter. */
 
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
 import { Effect } from "effect"
+import { listOffset } from "../../../support/Offsets.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { Violation } from "../../check/Checker.ts"
 import { idOf, nameOf, type Place } from "./ClientWorld.ts"

@@ -1,6 +1,7 @@
 /** Sends delayed jobs while their movers fail, and checks that no job is lost, early, repeated or left behind. */
+
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import { createTopic, lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { splitRepeats, withHistory, withWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { identified } from "@chronik-effect/client/jobs/JobId.ts"
 import {
@@ -15,6 +16,7 @@ import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
+import { lastStableOffset } from "../../../support/Offsets.ts"
 import { makeProducer } from "../../../support/Producer.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import type { Play, Scene } from "../scenes/Scene.ts"

@@ -2,7 +2,8 @@
  * The application of an operator run. It writes with `acks=all`, and remembers each acknowledged record. Like many real
  * applications, it creates its topics if they are missing, so it also writes to a cluster that was formed by mistake.
  */
-import { createTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
+import { createTopic, EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { produceLane } from "@chronik-effect/client/produce/Produce.ts"
@@ -11,6 +12,7 @@ import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Cause, Effect, Exit } from "effect"
+import { listOffset } from "../../../support/Offsets.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { exponential } from "../../kernel/Draw.ts"
 import { idOf, type Place } from "../clients/ClientWorld.ts"

@@ -1,7 +1,7 @@
 /** A scenario that restores `TieredArchive` into itself. */
 
 import { isDeepStrictEqual } from "node:util"
-import { EARLIEST, lastStableOffset, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { fetchOnce } from "@chronik-effect/client/consume/Fetch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
@@ -11,6 +11,7 @@ import { type ChosenPoint, choosePoint } from "@chronik-effect/transfer/archive/
 import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
 import { Context, Effect } from "effect"
 import { MemoryStore, storeFailure } from "../../../../packages/transfer/test/objects/MemoryStore.ts"
+import { lastStableOffset, listOffset } from "../../../support/Offsets.ts"
 import { makeProducer } from "../../../support/Producer.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { brokerOf } from "../ServerCluster.ts"

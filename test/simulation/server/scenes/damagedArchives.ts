@@ -1,5 +1,6 @@
 /** An archive loses single objects. */
-import { createTopic, lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { SKIP_DAMAGED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { choosePoint } from "@chronik-effect/transfer/archive/Points.ts"
@@ -7,6 +8,7 @@ import { committedBatches } from "@chronik-effect/transfer/import/ArchivedBatche
 import { Losses } from "@chronik-effect/transfer/import/Losses.ts"
 import { Context, Effect, Stream } from "effect"
 import { MemoryStore, storeFailure } from "../../../../packages/transfer/test/objects/MemoryStore.ts"
+import { lastStableOffset } from "../../../support/Offsets.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { put, recordOf } from "../archive/ArchiveClients.ts"
 import { configsOf, configure } from "../tier/TierClients.ts"

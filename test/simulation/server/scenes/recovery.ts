@@ -1,7 +1,7 @@
 /** Two of three nodes are lost for good, and `cluster recover` turns the third into a cluster of one. */
 
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { createTopic, lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { readClusterFile } from "@chronik-effect/server/cluster/ClusterFile.ts"
 import { recover } from "@chronik-effect/server/cluster/Recovery.ts"
@@ -9,6 +9,7 @@ import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { Context, Effect, Exit } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
+import { lastStableOffset } from "../../../support/Offsets.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { whyNotConverged } from "../ServerConvergence.ts"
 import { WAL } from "../ServerNode.ts"

@@ -1,7 +1,7 @@
 /** Fetches and searches of tiered logs, whose responses are compared with what the leaders have written. */
 
 import { isDeepStrictEqual } from "node:util"
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type Fetched, type FetchFrom, fetchOnce, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
@@ -9,6 +9,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { toBroker } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { partitionLeaderEpoch, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
+import { listOffset } from "../../../support/Offsets.ts"
 import { chainOf, parseBatch } from "../archive/WrittenLogs.ts"
 import type { TierModel } from "./TierModel.ts"
 import { replicaAt, type TierWatch } from "./TierWatch.ts"

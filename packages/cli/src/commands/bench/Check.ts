@@ -2,7 +2,7 @@
  * Reads back everything that a benchmark run has written. Each record's checksum result and position go to the
  * `Ledger`, which detects lost, duplicated and reordered records.
  */
-import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { END, readOffsets } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import { fetchBatches } from "@chronik-effect/transfer/backup/FetchBatches.ts"
@@ -27,9 +27,8 @@ export const readBack = (
   Effect.gen(function* () {
     const { client, topic, startOffsets } = setup
     const partitions = startOffsets.map((_, partition) => partition)
-    const ends = Effect.forEach(partitions, (p) => Admin.listOffset(client, topic, p, Admin.LATEST), {
-      concurrency: 16
-    })
+    const places = partitions.map((partition) => ({ topic, partition }))
+    const ends = Effect.map(readOffsets(client, places, { end: END }), (logs) => logs.map(({ end }) => end))
     const arrived = (offsets: ReadonlyArray<number>): number =>
       offsets.reduce((sum, end, p) => sum + end - startOffsets[p]!, 0)
     // Acknowledged records must be there already. With acks=0, the last records may still be in transit.

@@ -1,7 +1,8 @@
 /** Admin handlers that write records, as they are, encoded with a schema, or copied from a stored record. */
 
 import { boundsAt } from "@chronik-effect/client/admin/LogBounds.ts"
-import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readOffsets, STABLE } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPage } from "@chronik-effect/client/jobs/Pages.ts"
@@ -178,14 +179,12 @@ const write = Effect.fnUntraced(function* (
   return withFindings(written, findings)
 })
 
-const READ_COMMITTED = 1
-
 /** Returns undefined if the partition has no committed record at the offset. */
 const recordAt = Effect.fnUntraced(function* (
   client: KafkaClient,
   { topic, partition, offset }: Input<"ResendRecord">
 ) {
-  const end = yield* listOffset(client, topic, partition, LATEST, READ_COMMITTED)
+  const { end } = (yield* readOffsets(client, [{ topic, partition }], { end: STABLE }))[0]!
   if (offset < 0 || offset >= end) return undefined
   return (yield* readPage(client, { topic, partition, from: offset, end: offset + 1 })).records[0]
 })

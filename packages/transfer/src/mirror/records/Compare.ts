@@ -1,5 +1,5 @@
 /** Reads a range of a partition from both clusters, and compares it (docs/internals/mirror.md). */
-import { lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readOffsets, STABLE } from "@chronik-effect/client/admin/LogOffsets.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { baseOffset, endOffset } from "@chronik-effect/core/record/RecordBatch.ts"
 import * as Effect from "effect/Effect"
@@ -106,7 +106,8 @@ const pass = Effect.fnUntraced(function* (
   // A side may have compacted a record because of one beyond the range.
   for (const side of [source, target]) {
     if (comparison.unmatched.size === 0 || comparison.differsAt !== undefined) break
-    const stable = yield* lastStableOffset(side.log.client, side.log.topic, side.log.partition)
+    const { client, topic, partition } = side.log
+    const { stable } = (yield* readOffsets(client, [{ topic, partition }], { stable: STABLE }))[0]!
     while (comparison.unmatched.size > 0 && side.needsRead(stable)) {
       yield* side.read(stable)
       for (const batch of side.batches.splice(0)) comparison.replaceWith(batch)

@@ -1,6 +1,7 @@
 /** What a mirror remembers: JSON values in a compacted topic of the target, under keys that start with the source's cluster id. */
 
-import { createTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { END, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
@@ -57,17 +58,18 @@ export class MirrorState {
   readonly refresh: Effect.Effect<void, ClientError> = this.#turn.withPermit(
     Effect.gen({ self: this }, function* () {
       const target = this.#target
+      const places = [{ topic: MIRROR_TOPIC, partition: 0 }]
       const [topic] = (yield* target.retry(() => target.metadata([MIRROR_TOPIC]))).topics
       const topicId = topic?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? undefined : topic?.topicId
       if (topicId !== this.#topicId) {
         // A broker that has just started may not know the topic yet, and an empty state would mislead.
         if (topicId === undefined) return yield* clientError("protocol", GONE)
-        this.#offset = yield* listOffset(target, MIRROR_TOPIC, 0, EARLIEST)
+        this.#offset = (yield* readOffsets(target, places, { start: START }))[0]!.start
         this.#values.clear()
         this.#topicId = topicId
       }
       if (topicId === undefined) return
-      const end = yield* listOffset(target, MIRROR_TOPIC, 0, LATEST)
+      const { end } = (yield* readOffsets(target, places, { end: END }))[0]!
       const read = new Map<string, string | undefined>()
       for (let offset = this.#offset; offset < end;) {
         const fetched = yield* fetchBatches(target, { topic: MIRROR_TOPIC, topicId, partition: 0 }, offset, end)
