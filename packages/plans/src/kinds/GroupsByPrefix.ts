@@ -84,16 +84,16 @@ const areCaughtUp = Effect.fnUntraced(function* (
     groups.map(({ groupId }) => onGroup("DESCRIBE", groupId))
   )
   if (lacked[0] !== undefined) return yield* denialFor(client, lacked[0])
+  let isBehind = false
   const check = Effect.fnUntraced(function* (page: ByGroup<GroupFacts>) {
     for (const found of (yield* lagsIn(client, page)).values()) {
       if (isError(found)) return yield* found
       const { positions, hasHiddenTopics } = found.progress
-      if (hasHiddenTopics || positions.some(({ lag }) => lag !== 0)) return yield* Effect.fail("behind" as const)
+      isBehind ||= hasHiddenTopics || positions.some(({ lag }) => lag !== 0)
     }
   })
-  return yield* Effect.catch(Effect.as(readGroups(client, groups, check), true), (error) =>
-    error === "behind" ? Effect.succeed(false) : Effect.fail(error)
-  )
+  yield* readGroups(client, groups, check)
+  return !isBehind
 })
 
 function count(deletions: Deletions, group: string, error: ClientError | undefined): void {
