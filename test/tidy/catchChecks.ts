@@ -21,6 +21,7 @@ const PASSES_ON =
 
 /** The handlers that are safe for a reason that the check cannot see. */
 const OTHER_HANDLERS: ReadonlyMap<string, readonly [count: number, reason: string]> = new Map([
+  ["client/produce/LeaderLink.ts", [1, "the records of the partition die with the defect"]],
   ["core/config/ConfigProviders.ts", [1, "compiles a regular expression"]],
   ["schemas/registry/LazyVersion.ts", [1, "parses JSON"]],
   ["server/actor/Actor.ts", [1, "passes the cause to the supervisor"]],

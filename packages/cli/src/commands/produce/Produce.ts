@@ -90,6 +90,11 @@ function deliveryOf(parsed: Parsed): { readonly acks: Acks; readonly codec: Code
   return { acks, codec: CODECS[readChoice(textOf(parsed, "compression") ?? "none", "--compression", names)] }
 }
 
+function partitionOf(parsed: Parsed): number | undefined {
+  const text = textOf(parsed, "partition")
+  return text === undefined ? undefined : readInt(text, "--partition", 0, 2 ** 31 - 1, "a partition")
+}
+
 const allowancesOf = (parsed: Parsed): WriteAllowances => ({
   allowExpired: isSet(parsed, "allow-expired"),
   allowUnencoded: isSet(parsed, "allow-unencoded")
@@ -120,15 +125,13 @@ export async function produce(parsed: Parsed): Promise<number> {
   const isDryRun = isSet(parsed, "dry-run")
   const format = inputFormatOf(parsed)
   const { acks, codec } = deliveryOf(parsed)
-  const partitionText = textOf(parsed, "partition")
-  const partition =
-    partitionText === undefined ? undefined : readInt(partitionText, "--partition", 0, 2 ** 31 - 1, "a partition")
+  const partition = partitionOf(parsed)
   const sources = parsed.flags.get("file") ?? [STDIN]
   const whole = isSet(parsed, "whole")
   const warnOnce = makeWarnOnce()
   const form = { ...format, encoding: await encodingOf(parsed, warnOnce) }
-  const isChecked = (form.json || form.encoding !== undefined) && !whole
-  const { highest, suspects, kept } = await Effect.runPromise(checkFiles(isChecked ? sources : [], form))
+  const checked = (form.json || form.encoding !== undefined) && !whole ? sources : []
+  const { highest, suspects, kept } = await Effect.runPromise(checkFiles(checked, form))
   const progress: Progress = { written: 0, upTo: "", inFlight: 0, isPartial: false }
   await withClient(
     parsed,
@@ -142,9 +145,7 @@ export async function produce(parsed: Parsed): Promise<number> {
         if (partition !== undefined && partition >= partitions) return yield* noPartition(topic, partition, partitions)
         if (highest >= partitions) yield* requirePartition(recount, topic, highest)
         const target = { topic, partitions, partition, rules: yield* rulesOnce(client, topic) }
-        const onWritten = (): void => {
-          progress.isPartial = true
-        }
+        const onWritten = (): void => void Object.assign(progress, { isPartial: true })
         const send = isDryRun
           ? undefined
           : yield* makeSendRecords(client, { ...target, acks, codec, warnOnce, onWritten })
