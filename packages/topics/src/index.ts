@@ -28,7 +28,7 @@ import { consume, DEFAULT_RETRY } from "./scoped/Consuming.ts"
 import { attempt, type RecordError, TopicError } from "./scoped/Errors.ts"
 import { CONSUME, CONSUME_BATCHES, joinOptionsOf, scanOptionsOf, TOPIC } from "./scoped/Options.ts"
 import type { Handler } from "./scoped/PartitionFiber.ts"
-import { BYTES, type Format, jsonFormat } from "./scoped/Records.ts"
+import { BYTES, type Format, jsonFormat, valueIn } from "./scoped/Records.ts"
 import { type Definition, encodeAll, sendAll } from "./scoped/Sending.ts"
 import { streamOf } from "./scoped/Streaming.ts"
 import type { BatchOptions, ConsumeOptions, StreamOptions, TopicsConfig, TopicsOptions } from "./scoped/Types.ts"
@@ -143,7 +143,7 @@ function topicOf<A>(caller: string, topic: string, format: Format<A>, options: T
     stream: (how = {}) =>
       Stream.unwrap(Effect.map(connected, (engine) => streamOf(engine, format, scanOptionsOf(topic, how)))),
     encode: (value, how) => Effect.suspend(() => Effect.map(encodeAll(definition, [value], how), first)),
-    decode: (value) => Effect.suspend(() => format.decode(value))
+    decode: (value) => Effect.suspend(() => format.decode(valueIn(value)))
   }
 }
 

@@ -2,7 +2,7 @@
  * The contract between the library's two halves. The engine has its own copy of `effect` and runs in real time, so a
  * `TestClock` stops no heartbeat. Handlers, schemas and spans belong to the caller's copy. Only plain values cross.
  */
-import type { ReadRecord, RecordHeader } from "@chronik-effect/core/record/Records.ts"
+import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import type { Sent, TopicErrorCode } from "./Types.ts"
 
 export interface Content {
@@ -20,10 +20,24 @@ export interface Problem {
   readonly cause?: unknown
 }
 
-/** Some records of one partition. Their bytes are never reused. */
+/** A record in its batch's bytes, which are never reused. A view of each key and value would cost as much as its Schema. */
+export interface Stored {
+  readonly offset: number
+  readonly timestamp: number
+  readonly bytes: Buffer
+  readonly keyStart: number
+  /** -1 without a key. */
+  readonly keyLength: number
+  readonly valueStart: number
+  /** -1 without a value. */
+  readonly valueLength: number
+  readonly headers: Content["headers"]
+}
+
+/** Some records of one partition. */
 export interface Page {
   readonly partition: number
-  readonly records: ReadonlyArray<ReadRecord>
+  readonly records: ReadonlyArray<Stored>
   /** The offset after the page. Transaction markers and compaction leave offsets without records. */
   readonly end: number
 }

@@ -4,7 +4,7 @@
  * **Invariant** An offset is finished only if each record before it was handled successfully, or is a committed dead letter.
  */
 import { header } from "@chronik-effect/client/jobs/JobHeaders.ts"
-import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import { renderFailure } from "@chronik-effect/queue/api/Failures.ts"
 import type { NonEmptyReadonlyArray } from "effect/Array"
@@ -14,10 +14,10 @@ import * as Exit from "effect/Exit"
 import * as Pull from "effect/Pull"
 import * as Schedule from "effect/Schedule"
 import type * as Schema from "effect/Schema"
-import type { Claim, Content, Engine, Page } from "../api/Engine.ts"
+import type { Claim, Content, Engine, Page, Stored } from "../api/Engine.ts"
 import type { TopicRecord } from "../api/Types.ts"
 import { attempt, RecordError, TopicError } from "./Errors.ts"
-import { decodeSome, type Format, recordOf } from "./Records.ts"
+import { contentOf, decodeSome, type Format, recordOf } from "./Records.ts"
 import { store } from "./Sending.ts"
 import { hasTrace, inProcessSpan } from "./Spans.ts"
 
@@ -41,7 +41,7 @@ export interface Work<A, E, R> {
 
 type Failure<E> = E | Schema.SchemaError
 
-function deadLetterOf(original: ReadRecord, group: string, error: RecordError<unknown>): Content {
+function deadLetterOf(original: Stored, group: string, error: RecordError<unknown>): Content {
   const { topic, partition, offset, attempts } = error
   const fields = {
     topic,
@@ -53,7 +53,7 @@ function deadLetterOf(original: ReadRecord, group: string, error: RecordError<un
   }
   const own = Object.entries(fields).map(([name, text]) => header(DEAD_LETTER_HEADER_PREFIX + name, text))
   const kept = original.headers.filter(({ key }) => !key.startsWith(DEAD_LETTER_HEADER_PREFIX))
-  return { key: original.key, value: original.value, headers: [...kept, ...own] }
+  return { ...contentOf(original), headers: [...kept, ...own] }
 }
 
 export class PartitionFiber<A, E, R> {
@@ -75,13 +75,21 @@ export class PartitionFiber<A, E, R> {
   readonly run: Effect.Effect<void, TopicError | RecordError<E>, R> = Effect.gen({ self: this }, function* () {
     const claim = this.#claim
     const size = this.#work.handler.size ?? 1
+    const isInPage = (): boolean => this.#at < this.#page.records.length
+    // This loop runs for each record, so it leaves failures and waits to the one below.
+    const handleMany = Effect.suspend(() =>
+      Effect.whileLoop({
+        while: () => isInPage() && !claim.isStopping && claim.hasLease,
+        body: () => this.#handle(size),
+        step: () => this.#finish()
+      })
+    )
     for (let page = yield* this.#take; page !== undefined; page = yield* this.#take) {
       this.#page = page
-      for (this.#at = 0; this.#at < page.records.length;) {
-        if ((claim.isStopping || !claim.hasLease) && !(yield* this.#mayBegin)) return
-        const exit = yield* this.#attempt(size)
-        if (exit._tag === "Success") this.#finish()
-        else if (!(yield* this.#recover(exit.cause))) return
+      for (this.#at = 0; isInPage();) {
+        const exit = yield* Effect.exit(handleMany)
+        if (exit._tag === "Failure" ? !(yield* this.#recover(exit.cause)) : isInPage() && !(yield* this.#mayBegin))
+          return
       }
       claim.finish(page.end)
     }
@@ -99,29 +107,42 @@ export class PartitionFiber<A, E, R> {
     this.#claim.finish(this.#page.records[this.#at - 1]!.offset + 1)
   }
 
-  /** Handles up to `size` records, and sets `#count`. */
-  #attempt(size: number): Effect.Effect<Exit.Exit<unknown, Failure<E>>, never, R> {
-    const { topic, format, handler } = this.#work
-    const [page, at] = [this.#page, this.#at]
+  /** Handles up to `size` records, and sets `#count`. It may throw, so call it only inside an effect. */
+  #handle(size: number): Effect.Effect<unknown, Failure<E>, R> {
+    const { handler, hasTracer } = this.#work
+    const stored = this.#page.records[this.#at]!
     this.#count = 1
     if (handler.size === undefined) {
-      const stored = page.records[at]!
-      const handle = (value: A) => handler.handle(recordOf(topic, page.partition, stored, value))
-      return Effect.exit(this.#traced(Effect.suspend(() => Effect.flatMapEager(format.decode(stored.value), handle))))
+      const isTraced = hasTracer || hasTrace(stored)
+      return isTraced ? this.#inSpan([stored], () => this.#handleOne(stored)) : this.#handleOne(stored)
     }
-    const handle = (records: NonEmptyReadonlyArray<TopicRecord<A>>) => {
+    return Effect.flatMap(decodeSome(this.#work, this.#page, this.#at, size), (records) => {
       this.#count = records.length
-      return this.#traced(Effect.suspend(() => handler.handle(records)))
-    }
-    return Effect.exit(Effect.flatMap(decodeSome(this.#work, page, at, size), handle))
+      const own = this.#page.records.slice(this.#at, this.#at + this.#count)
+      return hasTracer || own.some(hasTrace)
+        ? this.#inSpan(own, () => handler.handle(records))
+        : handler.handle(records)
+    })
   }
 
-  #traced<B, E2>(handling: Effect.Effect<B, E2, R>): Effect.Effect<B, E2, R> {
-    const { topic, group, hasTracer } = this.#work
-    const { partition, records } = this.#page
-    if (!hasTracer && this.#count === 1 && !hasTrace(records[this.#at]!)) return handling
-    const own = records.slice(this.#at, this.#at + this.#count)
-    return hasTracer || own.some(hasTrace) ? inProcessSpan({ topic, group, partition }, own, handling) : handling
+  #handleOne(stored: Stored): Effect.Effect<unknown, Failure<E>, R> {
+    const { topic, format, handler } = this.#work
+    assert(handler.size === undefined, "only a handler of single records gets one")
+    return Effect.flatMapEager(format.decode(stored), (value) =>
+      handler.handle(recordOf(topic, this.#page.partition, stored, value))
+    )
+  }
+
+  #inSpan(
+    records: ReadonlyArray<Stored>,
+    handle: () => Effect.Effect<unknown, Failure<E>, R>
+  ): Effect.Effect<unknown, Failure<E>, R> {
+    const { topic, group } = this.#work
+    return inProcessSpan({ topic, group, partition: this.#page.partition }, records, Effect.suspend(handle))
+  }
+
+  #attempt(size: number): Effect.Effect<Exit.Exit<unknown, Failure<E>>, never, R> {
+    return Effect.exit(Effect.suspend(() => this.#handle(size)))
   }
 
   /** Retries the records of a failed attempt, until they are finished. Returns false if the claim stops before that. */

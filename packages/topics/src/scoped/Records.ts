@@ -1,20 +1,21 @@
 /** Converts between a topic's values and Kafka's records. */
 import { checkArgument } from "@chronik-effect/core/base/Arguments.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { headerOf, wellFormed } from "@chronik-effect/queue/api/Records.ts"
-import { isArrayNonEmpty, type NonEmptyReadonlyArray } from "effect/Array"
+import type { NonEmptyReadonlyArray } from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import * as SchemaIssue from "effect/SchemaIssue"
-import type { Content } from "../api/Engine.ts"
+import type { Content, Page, Stored } from "../api/Engine.ts"
 import type { SendOptions, TopicRecord } from "../api/Types.ts"
 import { KEY } from "./Options.ts"
+
+type Value = Pick<Stored, "bytes" | "valueStart" | "valueLength">
 
 /** The form of a topic's values. A record without a value, a tombstone, is `null` in both forms. */
 export interface Format<A> {
   readonly encode: (value: A) => Effect.Effect<Uint8Array | null, Schema.SchemaError>
-  readonly decode: (bytes: Uint8Array | null) => Effect.Effect<A, Schema.SchemaError>
+  readonly decode: (record: Value) => Effect.Effect<A, Schema.SchemaError>
 }
 
 const lenient = new TextDecoder("utf-8", { ignoreBOM: true })
@@ -22,6 +23,28 @@ const strict = new TextDecoder("utf-8", { fatal: true })
 
 const invalid = (message: string): Effect.Effect<never, Schema.SchemaError> =>
   Effect.fail(new Schema.SchemaError(new SchemaIssue.InvalidValue({ message })))
+
+const viewOf = (bytes: Buffer, start: number, length: number): Uint8Array | null =>
+  length < 0 ? null : bytes.subarray(start, start + length)
+
+export const contentOf = ({ bytes, keyStart, keyLength, valueStart, valueLength, headers }: Stored): Content => ({
+  key: viewOf(bytes, keyStart, keyLength),
+  value: viewOf(bytes, valueStart, valueLength),
+  headers
+})
+
+export const valueIn = (bytes: Uint8Array | null): Value => ({
+  bytes: bytes === null ? Buffer.alloc(0) : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
+  valueStart: 0,
+  valueLength: bytes?.length ?? -1
+})
+
+/** Throws a `TypeError` for invalid UTF-8. Only a text that may have a replaced character or a byte order mark needs the slow decoder. */
+function textOf({ bytes, valueStart, valueLength }: Value): string {
+  const text = bytes.toString(undefined, valueStart, valueStart + valueLength)
+  const isPlain = !text.includes("\ufffd") && !text.startsWith("\ufeff")
+  return isPlain ? text : strict.decode(bytes.subarray(valueStart, valueStart + valueLength))
+}
 
 const bytesOfJson = (json: unknown): Uint8Array | null => (json === null ? null : Buffer.from(JSON.stringify(json)))
 
@@ -31,10 +54,10 @@ export function jsonFormat<A, I>(schema: Schema.Codec<A, I>): Format<A> {
   const decode = Schema.decodeUnknownEffect(codec)
   return {
     encode: (value) => Effect.mapEager(encode(value), bytesOfJson),
-    decode: (bytes) => {
+    decode: (record) => {
       let json: unknown = null
       try {
-        if (bytes !== null) json = JSON.parse(strict.decode(bytes))
+        if (record.valueLength >= 0) json = JSON.parse(textOf(record))
       } catch (error) {
         if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error
         // The parser's own message would put the record's content into the log.
@@ -51,7 +74,8 @@ export const BYTES: Format<Uint8Array | null> = {
     value === null || value instanceof Uint8Array
       ? Effect.succeed(value && Buffer.from(value))
       : invalid("Expected a Uint8Array or null"),
-  decode: (bytes) => Effect.succeed(bytes && new Uint8Array(bytes))
+  decode: ({ bytes, valueStart, valueLength }) =>
+    Effect.succeed(valueLength < 0 ? null : new Uint8Array(bytes.subarray(valueStart, valueStart + valueLength)))
 }
 
 export function keyOf(key: SendOptions["key"]): Content["key"] {
@@ -69,31 +93,35 @@ export const headersOf = (headers: Readonly<Record<string, string | undefined>>)
 const NO_TEXTS: TopicRecord<unknown>["headers"] = Object.freeze({})
 
 /** Of several headers with one name, the last counts. */
-export const textsOf = ({ headers }: ReadRecord): TopicRecord<unknown>["headers"] =>
+export const textsOf = ({ headers }: Stored): TopicRecord<unknown>["headers"] =>
   headers.length === 0
     ? NO_TEXTS
     : Object.fromEntries(headers.map(({ key, value }) => [key, lenient.decode(value ?? undefined)]))
 
-export function recordOf<A>(topic: string, partition: number, stored: ReadRecord, value: A): TopicRecord<A> {
-  const { offset, timestamp } = stored
-  const key = stored.key === null ? undefined : lenient.decode(stored.key)
+export function recordOf<A>(topic: string, partition: number, stored: Stored, value: A): TopicRecord<A> {
+  const { offset, timestamp, bytes, keyStart, keyLength } = stored
+  const key = keyLength < 0 ? undefined : bytes.toString(undefined, keyStart, keyStart + keyLength)
   const record = { topic, partition, offset, key, value, headers: textsOf(stored), timestamp }
-  return key?.includes("\ufffd") ? { ...record, keyBytes: new Uint8Array(stored.key!) } : record
+  return key?.includes("\ufffd") ? { ...record, keyBytes: new Uint8Array(contentOf(stored).key!) } : record
 }
 
 /** Decodes up to `count` records from `from` on. It stops before one that does not decode, and fails only for the first. */
-export const decodeSome = Effect.fnUntraced(function* <A>(
+export function decodeSome<A>(
   { topic, format }: { readonly topic: string; readonly format: Format<A> },
-  { partition, records }: { readonly partition: number; readonly records: ReadonlyArray<ReadRecord> },
+  { partition, records }: Page,
   from: number,
   count: number
-): Effect.fn.Return<NonEmptyReadonlyArray<TopicRecord<A>>, Schema.SchemaError> {
+): Effect.Effect<NonEmptyReadonlyArray<TopicRecord<A>>, Schema.SchemaError> {
+  const end = Math.min(records.length, from + count)
+  assert(from < end, "the caller asks for at least one record")
   const decoded: Array<TopicRecord<A>> = []
-  for (const stored of records.slice(from, from + count)) {
-    const exit = yield* Effect.exit(Effect.suspend(() => format.decode(stored.value)))
-    if (exit._tag === "Failure") return isArrayNonEmpty(decoded) ? decoded : yield* Effect.failCause(exit.cause)
-    decoded.push(recordOf(topic, partition, stored, exit.value))
-  }
-  assert(isArrayNonEmpty(decoded), "the caller asks for at least one record")
-  return decoded
-})
+  return Effect.whileLoop({
+    while: () => from + decoded.length < end,
+    body: () => format.decode(records[from + decoded.length]!),
+    step: (value) => void decoded.push(recordOf(topic, partition, records[from + decoded.length]!, value))
+  }).pipe(
+    // The caller's next call starts at that record, and gets the failure.
+    Effect.catchCause((cause) => (decoded.length > 0 ? Effect.void : Effect.failCause(cause))),
+    Effect.as(decoded as unknown as NonEmptyReadonlyArray<TopicRecord<A>>)
+  )
+}

@@ -2,12 +2,12 @@
  * Carries a trace from `send` to the handler, with OpenTelemetry's names. A span costs more than a small record, so there
  * is none if nobody could see it: if the program has no tracer, and there is no trace to pass on.
  */
-import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { attributesOf, parentOf } from "@chronik-effect/queue/scoped/Spans.ts"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
 import * as Tracer from "effect/Tracer"
+import type { Stored } from "../api/Engine.ts"
 import type { Sent } from "../api/Types.ts"
 import { textsOf } from "./Records.ts"
 
@@ -20,7 +20,7 @@ export const hasTracer = (fiber: Fiber.Fiber<unknown, unknown>): boolean =>
 export const isTraced = (fiber: Fiber.Fiber<unknown, unknown>): boolean =>
   hasTracer(fiber) || Context.getOrUndefined(fiber.context, Tracer.ParentSpan) !== undefined
 
-export const hasTrace = ({ headers }: ReadRecord): boolean =>
+export const hasTrace = ({ headers }: Stored): boolean =>
   headers.length > 0 && headers.some(({ key }) => key === "traceparent")
 
 export function describeSend(span: Tracer.Span, sent: ReadonlyArray<Sent>): void {
@@ -34,7 +34,7 @@ export function describeSend(span: Tracer.Span, sent: ReadonlyArray<Sent>): void
 /** The span of one record is a child of its sender's. That of several has links to theirs. */
 export function inProcessSpan<A, E, R>(
   { topic, group, partition }: { readonly topic: string; readonly group: string; readonly partition: number },
-  records: ReadonlyArray<ReadRecord>,
+  records: ReadonlyArray<Stored>,
   work: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E, R> {
   const senders = records
