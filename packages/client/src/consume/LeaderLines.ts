@@ -2,6 +2,7 @@
 import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
+import * as Scheduler from "effect/Scheduler"
 import type * as Scope from "effect/Scope"
 import type { ClientError } from "../connection/ClientError.ts"
 import { type Address, keyOf } from "../connection/ClientOptions.ts"
@@ -47,7 +48,10 @@ export class LeaderLines<L extends Lane> {
 
   run(line: "main" | "side"): Effect.Effect<never> {
     const { client, scope, shareBytes } = this.#owner
-    const connection = new SharedConnection((onNegotiated) => client.dedicated(this.#address, { onNegotiated }), scope)
+    const connection = new SharedConnection(
+      (onNegotiated) => client.dedicated(this.#address, { onNegotiated, reuseFrames: true }),
+      scope
+    )
     return Effect.gen({ self: this }, function* (this: LeaderLines<L>) {
       while (true) {
         yield* this.#work[line].await
@@ -75,6 +79,9 @@ export class LeaderLines<L extends Lane> {
     const reading = Effect.flatMap(shared.get(), (connection) =>
       // The connection may still owe the response, and a later fetch would wait for it.
       Effect.tapError(readAt(connection, ranges, limits), (error) => Effect.sync(() => connection.close(error)))
+    ).pipe(
+      // The records must be copied before the socket is read again, because the connection reuses its buffers.
+      Effect.provideService(Scheduler.PreventSchedulerYield, true)
     )
     return Effect.gen({ self: this }, function* (this: LeaderLines<L>) {
       const startMs = Math.max(yield* monotonicMs, shared.ready?.throttledUntilMs ?? Number.NEGATIVE_INFINITY)

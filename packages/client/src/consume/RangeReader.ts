@@ -41,7 +41,7 @@ export interface ReadOptions extends BatchOptions {
   readonly onThrottle?: ((throttleMs: number) => void) | undefined
   /** Whether `readNext` passes over offsets that compaction has left without a batch at the end of a log. */
   readonly skipsGap?: boolean | undefined
-  /** Whether to copy records that would keep a much larger response in memory. */
+  /** Whether to copy the records, for a connection that reuses its buffers. A read then keeps no other read in memory. */
   readonly copies?: boolean
   readonly fetch?: typeof fetchMany
 }
@@ -80,10 +80,7 @@ const explained = Effect.fnUntraced(function* (
   return reads
 })
 
-const withOwnBytes = (fetched: Fetched): Fetched =>
-  fetched.records.length > 0 && fetched.records.buffer.byteLength > 2 * fetched.records.length
-    ? { ...fetched, records: new Uint8Array(fetched.records) }
-    : fetched
+const withOwnBytes = (fetched: Fetched): Fetched => ({ ...fetched, records: new Uint8Array(fetched.records) })
 
 /** Fetches once from distinct partitions at one broker. Returns a result for each range, in order. */
 export const readAt = Effect.fnUntraced(function* (
