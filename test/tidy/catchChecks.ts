@@ -8,7 +8,9 @@ const UNCHECKED = [
   ...IO_FOLDERS,
   ...FRONT_ENDS,
   ...["queue/index.ts", "queue/effect.ts", "queue/scoped", "queue/sender", "queue/worker/Runner.ts"].map(inSource),
-  ...["console", "testkit/harness", "testkit/operations", "testkit/cluster", "schemas/protobuf"].map(inSource)
+  ...["topics/scoped", "console", "testkit/harness", "testkit/operations", "testkit/cluster", "schemas/protobuf"].map(
+    inSource
+  )
 ]
 
 /** Calls into the runtime and libraries, which have none of our assertions. */

@@ -193,10 +193,12 @@ describe("a failing record", () => {
     ["interrupts itself", () => Effect.interrupt, Cause.hasInterrupts]
   ])("is not skipped if its handler %s", async (_, handle, holds) => {
     const { Orders, group, run, failure, committed } = await setUp(broker)
-    await run(Orders.sendAll(orders(1)))
-    const error = await failure(Orders.consume(handle, { group, retry: once }))
+    await run(Orders.sendAll(orders(2)))
+    const error = await failure(
+      Orders.consume(({ offset }) => (offset === 0 ? Effect.void : handle()), { group, retry: once })
+    )
     expect(error._tag === "RecordError" && holds(error.recordCause)).toBe(true)
-    expect(await committed()).toEqual([0])
+    expect(await committed()).toEqual([1])
   })
 
   it("lets the other partitions' handlers end, and commits them", async () => {

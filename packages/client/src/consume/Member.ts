@@ -11,7 +11,7 @@ import * as Latch from "effect/Latch"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { RetryMsMax } from "../connection/Retry.ts"
-import { commit, heartbeat, type Identity, LEAVE_EPOCH, locate } from "./MemberCalls.ts"
+import { commit, heartbeat, type Identity, LEAVE_EPOCH, locate, MEMBERSHIP_LOST } from "./MemberCalls.ts"
 import { Membership, type Order, type Step } from "./Membership.ts"
 
 export type Notice =
@@ -28,7 +28,6 @@ export interface MemberOptions extends Identity {
   readonly onNotice: (notice: Notice) => void
 }
 
-const MEMBERSHIP_LOST: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH])
 /** They mean that the group was deleted, or has changed its protocol. Only a join tells which. */
 const GROUP_LOST: ReadonlySet<number> = new Set([ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.ILLEGAL_GENERATION])
 /** A request that keeps failing must not keep the others from their turn. */

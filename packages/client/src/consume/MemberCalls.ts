@@ -20,6 +20,11 @@ export interface Identity {
 }
 
 export const LEAVE_EPOCH = -1
+/** The errors after which a member must join again, without its partitions. */
+export const MEMBERSHIP_LOST: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_MEMBER_ID,
+  ErrorCode.FENCED_MEMBER_EPOCH
+])
 
 const errorOf = ({ group, topic }: Identity, code: number, what: string, detail?: string | null): ClientError =>
   brokerError(code, `${what} group ${group}`, detail, [onGroup("READ", group), onTopic("READ", topic)])

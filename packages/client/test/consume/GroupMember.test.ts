@@ -1,4 +1,5 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import { Effect } from "effect"
@@ -7,11 +8,17 @@ import { makeKafkaClient } from "../../src/connection/KafkaClient.ts"
 import { GroupMember } from "../../src/consume/GroupMember.ts"
 import { startFakeBroker } from "../FakeBroker.ts"
 
-const OFFERED = [FindCoordinatorApi, ConsumerGroupHeartbeatApi].map((api) => ({ api, minVersion: 0, maxVersion: 1 }))
+const OFFERED = [MetadataApi, FindCoordinatorApi, ConsumerGroupHeartbeatApi].map((api) => ({
+  api,
+  minVersion: 0,
+  maxVersion: 1
+}))
 
 const heartbeatAfter = async (...errors: Array<number>) => {
   await using broker = await startFakeBroker(OFFERED, ({ apiKey, reply }) => {
-    if (apiKey === FindCoordinatorApi.key) reply({ nodeId: 1, host: "127.0.0.1", port: broker.port })
+    const self = { nodeId: 1, host: "127.0.0.1", port: broker.port }
+    if (apiKey === MetadataApi.key) reply({ brokers: [self], controllerId: 1, topics: [{ name: "t" }] })
+    else if (apiKey === FindCoordinatorApi.key) reply(self)
     else reply({ errorCode: errors.shift() ?? ErrorCode.NONE, memberEpoch: 1, heartbeatIntervalMs: 7 })
   })
   const joining = Effect.flatMap(

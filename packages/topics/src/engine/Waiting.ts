@@ -29,7 +29,7 @@ export function stillExisting(
   onWarning: (message: string) => void
 ): Effect.Effect<TopicMetadata, ClientError> {
   const deleted = () => notRetriable(brokerError(ErrorCode.UNKNOWN_TOPIC_ID, `Topic ${topic}`, "it was deleted."))
-  return patiently(ensureTopic(client, topic, false), topic, onWarning).pipe(
+  return patiently(ensureTopic(client, topic, { create: false }), topic, onWarning).pipe(
     Effect.mapError((error) => (error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? deleted() : error)),
     Effect.filterOrFail((now) => now.topicId === topicId, deleted)
   )
