@@ -11,7 +11,7 @@ import { startFakeBroker } from "../FakeBroker.ts"
 const OFFERED = [MetadataApi, FindCoordinatorApi, ConsumerGroupHeartbeatApi].map((api) => ({
   api,
   minVersion: 0,
-  maxVersion: 1
+  maxVersion: api === MetadataApi ? 12 : 1
 }))
 
 const heartbeatAfter = async (...errors: Array<number>) => {
