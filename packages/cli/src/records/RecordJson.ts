@@ -116,14 +116,16 @@ export function recordOfJson(
   if (timestamp !== undefined && !Number.isSafeInteger(timestamp)) {
     throw invalid('"timestamp" must be a time in milliseconds')
   }
-  return {
+  const record: { -readonly [Name in keyof PartitionedRecord]: PartitionedRecord[Name] } = {
     key: bytes("key"),
     value: bytes("value"),
-    headers: headersOf(fields.headers, members?.get("headers"), invalid),
-    ...originalsOf(fields, invalid),
-    ...(partition === undefined ? {} : { partition: partition as number }),
-    ...(timestamp === undefined ? {} : { timestamp: timestamp as number })
+    headers: headersOf(fields.headers, members?.get("headers"), invalid)
   }
+  const { originals } = originalsOf(fields, invalid)
+  if (originals !== undefined) record.originals = originals
+  if (partition !== undefined) record.partition = partition as number
+  if (timestamp !== undefined) record.timestamp = timestamp as number
+  return record
 }
 
 function originalsOf(fields: Fields, invalid: Invalid): Pick<CopiedRecord, "originals"> {
@@ -161,6 +163,10 @@ function bytesOf(fields: Fields, name: "key" | "value", invalid: Invalid, source
   return Buffer.from(value)
 }
 
+/** The last header at each position, with its JSON value. Most lines repeat the headers of the line before. */
+const lastHeaders: Array<{ readonly header: RecordHeader; readonly value: unknown }> = []
+let lastList: ReadonlyArray<RecordHeader> = []
+
 /** `source` is the text of the headers, if parsing may have dropped a repeated name. */
 function headersOf(headers: unknown, source: string | undefined, invalid: Invalid): ReadonlyArray<RecordHeader> {
   if (headers === undefined) return []
@@ -178,8 +184,14 @@ function headersOf(headers: unknown, source: string | undefined, invalid: Invali
     source === undefined ? Object.entries(headers) : membersOf(source).map(([key, json]) => [key, JSON.parse(json)])
   const list: Array<RecordHeader> = []
   for (const [key, values] of entries)
-    for (const value of Array.isArray(values) ? values : [values]) list.push(headerOf({ key, value }))
-  return list
+    for (const value of Array.isArray(values) ? values : [values]) {
+      const last = lastHeaders[list.length]
+      const header = last?.header.key === key && last.value === value ? last.header : headerOf({ key, value })
+      if (header !== last?.header) lastHeaders[list.length] = { header, value }
+      list.push(header)
+    }
+  if (list.length !== lastList.length || list.some((header, at) => header !== lastList[at])) lastList = list
+  return lastList
 }
 
 /** A string, a punctuation mark, or a number or literal. */
