@@ -30,8 +30,8 @@ const LINES: ReadonlyArray<Line> = [
 ]
 const WARM_UP_SECONDS = 2
 /** A consumer reads this much, or else the most records. */
-const BACKLOG_BYTES = 100e6
-const BACKLOG_RECORDS = 100_000
+const BACKLOG_BYTES = 60e6
+const BACKLOG_RECORDS = 60_000
 
 async function startClient(name: string, port: number, project: string) {
   const env = { ...process.env, KAFKAJS_NO_PARTITIONER_WARNING: "1" }

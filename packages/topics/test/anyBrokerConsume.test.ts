@@ -138,6 +138,18 @@ describe("consume", () => {
       )
   })
 
+  it("leaves the records of many fetches intact", async () => {
+    const { Bytes, group, run, start } = await setUp(broker, 3)
+    const payloadOf = (id: number) => Buffer.alloc(20_000, `${id} `)
+    for (const round of range(10)) await run(Bytes.sendAll(range(60, 60 * round).map(payloadOf)))
+    const { records, handle } = recorder<TopicRecord<Uint8Array | null>>()
+    start(Bytes.consume((record) => Effect.andThen(Effect.yieldNow, handle(record)), { group }))
+    await until(() => records.length >= 600)
+    const ids = records.map(({ value }) => Number.parseInt(Buffer.from(value!).toString(), 10))
+    expect(sorted(ids)).toEqual(range(600))
+    expect(ids.filter((id, at) => !payloadOf(id).equals(records[at]!.value!))).toEqual([])
+  })
+
   it("fails if its topic is deleted", async () => {
     const { name, Orders, group, run, start, withClient } = await setUp(broker)
     await run(Orders.sendAll(orders(1)))

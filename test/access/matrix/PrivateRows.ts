@@ -47,6 +47,24 @@ export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
     lists: (f) => f.topic,
     request: ({ group }) => ({ groupId: group })
   }),
+  reads("PreviewConfigs", ["DESCRIBE_CONFIGS topic", "DESCRIBE topic"], {
+    variant: "with a further topic that is hidden",
+    given,
+    allowed: "TOPIC_AUTHORIZATION_FAILED",
+    request: ({ topic }) => ({
+      resourceType: 2,
+      resourceName: topic,
+      moreTopics: [{ resourceName: "hidden" }],
+      replicas: [{ topic, partition: 0 }]
+    })
+  }),
+  reads("DescribeGroupStates", ["DESCRIBE group", "DESCRIBE topic"], {
+    variant: "for several groups",
+    given: ["topic", "offset"],
+    names: "group",
+    lists: (f) => f.topic,
+    request: ({ group }) => ({ groupId: group, moreGroupIds: [group] })
+  }),
   reads("DescribeGroupStates", ["DESCRIBE group", "DESCRIBE topic"], {
     variant: "for all groups",
     given: ["topic", "record", "record", "offset", deleteUnread],
@@ -60,5 +78,14 @@ export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
   // It runs the guard of the request that it validates, and returns a denial as its result.
   reads("ValidateRequest", [], { allowed: "UNSUPPORTED_VERSION", request: () => ({ apiKey: 3 }) }),
   reads("DescribePermission", [], { request: ({ topic }) => ({ operation: 3, resourceType: 2, name: topic }) }),
+  reads("DescribePermission", [], {
+    variant: "with further questions",
+    request: ({ topic }) => ({
+      operation: 3,
+      resourceType: 2,
+      name: topic,
+      more: [{ operation: 4, resourceType: 2, name: topic }]
+    })
+  }),
   changes("AlterMembership", ["ALTER_CONFIGS cluster"], { request: () => ({ nodeId: 9, membership: "observer" }) })
 ]

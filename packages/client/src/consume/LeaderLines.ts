@@ -15,6 +15,8 @@ import { type Read, type ReadOptions, readAt } from "./RangeReader.ts"
 
 const RESPONSE_BYTES = 4 * 1024 * 1024
 
+const copy = (records: Uint8Array): Uint8Array => new Uint8Array(records)
+
 export interface Owner<L extends Lane> {
   readonly client: KafkaClient
   readonly scope: Scope.Scope
@@ -75,7 +77,7 @@ export class LeaderLines<L extends Lane> {
     const { options, shareBytes, settle } = this.#owner
     const share = shareBytes()
     const ranges = lanes.map(({ range, batchBytes }) => ({ ...range, maxBytes: Math.max(share, batchBytes) }))
-    const limits = { ...options, maxBytes: share, responseBytes: RESPONSE_BYTES, maxWaitMs, copies: true }
+    const limits = { copy, ...options, maxBytes: share, responseBytes: RESPONSE_BYTES, maxWaitMs }
     const reading = Effect.flatMap(shared.get(), (connection) =>
       // The connection may still owe the response, and a later fetch would wait for it.
       Effect.tapError(readAt(connection, ranges, limits), (error) => Effect.sync(() => connection.close(error)))

@@ -13,7 +13,7 @@ import { topicConfigs } from "../admin/TopicAdmin.ts"
 import { brokerError, ClientError, clientError, notRetriable } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { type Fetched, fetchMany, noRecordsError } from "./Fetch.ts"
+import { fetchMany, noRecordsError } from "./Fetch.ts"
 import { TIMEOUTS } from "./Lane.ts"
 import {
   type BatchOptions,
@@ -41,8 +41,8 @@ export interface ReadOptions extends BatchOptions {
   readonly onThrottle?: ((throttleMs: number) => void) | undefined
   /** Whether `readNext` passes over offsets that compaction has left without a batch at the end of a log. */
   readonly skipsGap?: boolean | undefined
-  /** Whether to copy the records, for a connection that reuses its buffers. A read then keeps no other read in memory. */
-  readonly copies?: boolean
+  /** Copies the records, for a connection that reuses its buffers. A read then keeps no other read in memory. */
+  readonly copy?: (records: Uint8Array) => Uint8Array
   readonly fetch?: typeof fetchMany
 }
 
@@ -80,8 +80,6 @@ const explained = Effect.fnUntraced(function* (
   return reads
 })
 
-const withOwnBytes = (fetched: Fetched): Fetched => ({ ...fetched, records: new Uint8Array(fetched.records) })
-
 /** Fetches once from distinct partitions at one broker. Returns a result for each range, in order. */
 export const readAt = Effect.fnUntraced(function* (
   connection: Connection,
@@ -105,7 +103,9 @@ export const readAt = Effect.fnUntraced(function* (
     options.onThrottle?.(throttleMs)
   }
   const reads = all.map((one, at) =>
-    one instanceof ClientError ? one : classify(ranges[at]!, options.copies ? withOwnBytes(one) : one, options)
+    one instanceof ClientError
+      ? one
+      : classify(ranges[at]!, options.copy ? { ...one, records: options.copy(one.records) } : one, options)
   )
   const results = yield* explained(connection, ranges, reads)
   return results.map((read) => (read instanceof ClientError ? read : { ...read, connection }))

@@ -29,7 +29,8 @@ import { LeaderLines, type Owner } from "./LeaderLines.ts"
 import { hasMoved, type Range, type RangeRead, resemblesGap } from "./RangeRead.ts"
 import { endsInGap, GAP_RESPONSES, type Read, type ReadOptions, throttledError } from "./RangeReader.ts"
 
-export interface ReaderOptions extends Pick<ReadOptions, "isolationLevel" | "convert" | "replace" | "onThrottle"> {
+export interface ReaderOptions
+  extends Pick<ReadOptions, "isolationLevel" | "convert" | "copy" | "replace" | "onThrottle"> {
   /** Called if a range has had only retriable trouble for 10 s, or for the client's timeout, and again at that interval. */
   readonly onWaiting?: (range: Range, error: ClientError) => void
   /** Called for each response that has nothing new for a range that follows the log. */

@@ -20,7 +20,7 @@ export interface Problem {
   readonly cause?: unknown
 }
 
-/** A record in its batch's bytes, which are never reused. A view of each key and value would cost as much as its Schema. */
+/** A record in its batch's bytes. A view of each key and value would cost as much as its Schema. */
 export interface Stored {
   readonly offset: number
   readonly timestamp: number
@@ -53,7 +53,7 @@ export interface Claim {
   readonly stopping: Promise<void>
   /** Resolves when `hasLease` or `isStopping` is true. */
   awaitLease(): Promise<void>
-  /** Returns undefined if the partition is stopping. */
+  /** Returns undefined if the partition is stopping. The bytes of the previous page may be overwritten from this call on. */
   take(): Promise<Page | undefined>
   /** Every record below `offset` is handled. */
   finish(offset: number): void

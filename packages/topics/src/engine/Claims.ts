@@ -1,7 +1,7 @@
 /** One partition of a consumer, between the member's orders, the reader's feed and the fiber of the caller. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Member } from "@chronik-effect/client/consume/Member.ts"
-import type { Range } from "@chronik-effect/client/consume/RangeRead.ts"
+import type { Range, RangeRead } from "@chronik-effect/client/consume/RangeRead.ts"
 import type { Feed, Reader } from "@chronik-effect/client/consume/Reader.ts"
 import { command, nameOr } from "@chronik-effect/core/text/Command.ts"
 import * as Deferred from "effect/Deferred"
@@ -11,11 +11,13 @@ import type * as Fiber from "effect/Fiber"
 import type { Claim, JoinOptions, Page, Problem } from "../api/Engine.ts"
 import { pagesOf } from "./Pages.ts"
 import { run } from "./Problems.ts"
+import type { SpareBuffers } from "./SpareBuffers.ts"
 
 export interface ClaimParts extends Pick<JoinOptions, "topic" | "group" | "onClaim" | "onWarning"> {
   readonly topicId: string
   readonly member: Member
   readonly reader: Reader
+  readonly buffers: SpareBuffers
   readonly onRelease: (partition: number) => void
 }
 
@@ -30,6 +32,7 @@ export class PartitionClaim implements Claim {
   #feed: Feed | undefined
   /** Where the feed's next read starts. */
   #range: Range | undefined
+  #read: RangeRead | undefined
   #pages: Iterator<Page | Problem> | undefined
   #interrupt: (() => void) | undefined
   #isReleased = false
@@ -90,11 +93,13 @@ export class PartitionClaim implements Claim {
         if ("_tag" in next.value) throw next.value
         return next.value
       }
-      this.#pages = undefined
+      if (this.#read !== undefined) this.#parts.buffers.giveBack(this.#read)
+      this.#read = this.#pages = undefined
       const read = await run(this.#unlessStopped(Effect.flatMap(Deferred.await(this.#opened), ({ take }) => take)))
       if (read === undefined) break
       const range = this.#range!
       this.#range = { ...range, from: read.nextOffset }
+      this.#read = read
       this.#pages = pagesOf(range, read, this.#advice)
     }
     return undefined

@@ -19,6 +19,7 @@ import type * as Scope from "effect/Scope"
 import type { Consumer, JoinOptions } from "../api/Engine.ts"
 import { type ClaimParts, PartitionClaim } from "./Claims.ts"
 import { run } from "./Problems.ts"
+import { SpareBuffers } from "./SpareBuffers.ts"
 import { patiently, stillExisting, waitingText } from "./Waiting.ts"
 
 const IDLE_CHECK_MS = 2_000
@@ -92,14 +93,16 @@ export class GroupConsumer implements Consumer {
         onOrders: (orders) => this.#obey(parts, scope, orders),
         onNotice: (notice) => onWarning(noticeText(options, notice))
       })
+      const buffers = new SpareBuffers()
       const reader = new Reader(client, scope, {
+        copy: buffers.copy,
         onWaiting: ({ partition }, error) => onWarning(waitingText(`${topic}-${partition}`, error))
       })
       const onRelease = (partition: number): void => {
         this.#claims.delete(partition)
         member.release(partition)
       }
-      const parts: ClaimParts = { ...options, topicId, member, reader, onRelease }
+      const parts: ClaimParts = { ...options, topicId, member, reader, buffers, onRelease }
       this.#member = member
       // A group takes away the partitions of a deleted topic, so no fetch is left to notice the deletion.
       const check = Effect.suspend(() =>
