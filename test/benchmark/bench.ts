@@ -11,6 +11,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["busy", "busy.ts"],
   ["capacity", "../capacity/measure.ts"],
   ["cleaning", "cleaning.ts"],
+  ["commands", "commands.ts"],
   ["cost", "cost/cost.ts"],
   ["memory", "memory.ts"],
   ["mirror", "mirror/mirror.ts"],
