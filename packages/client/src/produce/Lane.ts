@@ -267,12 +267,15 @@ export class Lane {
     const verdict = verdictOf(error)
     const isRejected = verdict === "too large" || verdict === "invalid"
     const isForgotten = verdict === "out of sequence" && oldest.wasOldest
-    // A broker that has lost its state cannot tell whether it has the batch.
-    const isAbsent = !oldest.mayBeStored || isRejected || (isForgotten && error.code !== ErrorCode.UNKNOWN_PRODUCER_ID)
+    const keptCount = this.#batches.findLastIndex((one) => one.mayBeStored || one.state === "stored") + 1
+    // A broker that has lost its state cannot tell whether it has the batch. After a restart, Apache Kafka recognizes
+    // only the last one that it has.
+    const isDisowned = isForgotten && error.code !== ErrorCode.UNKNOWN_PRODUCER_ID && keptCount === 1
+    const isAbsent = !oldest.mayBeStored || isRejected || isDisowned
     // Only a broker that has forgotten the producer stores a batch behind a gap. The gap must then stay.
     if (isAbsent && this.#batches.some(({ state }) => state === "stored")) return this.fail(error)
     const sinceMs = Math.max(oldest.formedAtMs, this.#storedAtMs)
-    this.#rewind(isAbsent ? 0 : this.#batches.findLastIndex((one) => one.mayBeStored || one.state === "stored") + 1)
+    this.#rewind(isAbsent ? 0 : keptCount)
     this.#giveUpUnwanted()
     if (isForgotten && isAbsent) this.#spend()
     if (this.#batches.length === 0 && !oldest.records.some(isWanted)) {

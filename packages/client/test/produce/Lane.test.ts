@@ -41,6 +41,11 @@ class Partition {
     known.push({ first, count, offset: this.log.length })
     return this.log.push(...jobs) - count
   }
+
+  /** Apache Kafka's snapshot has only the last batch of each producer. */
+  restart(): void {
+    for (const known of this.#producers.values()) known.splice(0, known.length - 1)
+  }
 }
 
 class World {
@@ -194,4 +199,30 @@ it("has one batch in flight until the broker knows the producer, and again when 
   expect([burst(), burst()]).toEqual([1, 5])
   world.moment.nowMs += 60_000
   expect([burst(), burst()]).toEqual([1, 5])
+})
+
+it.each([
+  [1, "acknowledged"],
+  [3, "may be stored"]
+])("does not store %i unacknowledged batches again after a restart of Apache Kafka", (count, fate) => {
+  const world = new World(1)
+  const { jobs, lane, partition } = world
+  const sendOne = (): void => {
+    const job = { id: jobs.length, isInvalid: false, isWithdrawn: false }
+    jobs.push({ ...job, record: { value: null }, key: null, bytes: 1, settle: () => {} })
+    lane.add(jobs.at(-1)!)
+    world.send()
+    world.read()
+  }
+  sendOne()
+  world.respond()
+  for (let sent = 0; sent < count; sent++) sendOne()
+  world.disconnect()
+  partition.restart()
+  lane.resume()
+  while (lane.tidy()) for (const step of [world.send, world.read, world.respond]) step.call(world)
+  expect(partition.log.map(({ id }) => id)).toEqual([...jobs.keys()])
+  expect(
+    jobs.slice(1).map(({ result }) => (typeof result === "number" ? "acknowledged" : result!.mayBeStored && "may be stored"))
+  ).toEqual(Array(count).fill(fate))
 })
