@@ -151,6 +151,8 @@ export class Lane {
   canSend(nowMs: number): boolean {
     if (this.pausedBy !== undefined || this.#hasFailure || this.needsIdentity) return false
     if (this.inFlight > 0 && !(this.#isProven && nowMs < this.#storedAtMs + PROOF_MS)) return false
+    // A caller that gives up and sends again would otherwise store a copy with each try.
+    if (this.#batches.some(isAbandoned)) return false
     return this.#batches.some(isDue) || (this.#batches.length < BATCHES_MAX && this.#waiting.first() !== undefined)
   }
 
@@ -378,6 +380,7 @@ export class Lane {
 }
 
 const isDue = ({ state }: Batch): boolean => state === "due"
+const isAbandoned = ({ state, records }: Batch): boolean => state === "in flight" && !records.some(isWanted)
 
 /** The pause after `tries` failed tries. */
 export const backoffMsOf = (tries: number): number => Math.min(10 * 2 ** tries, 500)

@@ -89,3 +89,13 @@ it("fails with a defect for a record that cannot be encoded, and goes on", () =>
   )
   expect([Exit.hasDies(result[0]!), Exit.isSuccess(result[1]!)]).toEqual([true, true])
 })
+
+it("writes only one copy of a record that its caller keeps giving up and sending again while the broker is frozen", () => {
+  let requests = 0
+  const freezing = on(ProduceApi, () => (++requests > 1 ? "silent" : { responses: [{ partitionResponses: [{}] }] }))
+  const played = withProducer([withTopics({ a: ledBy(1) }), freezing], (producer) =>
+    Effect.replicateEffect(Effect.timeoutOption(producer.send("a", { value: null }), 500), 6)
+  )
+  expect(played.result.map(({ _tag }) => _tag)).toEqual(["Some", ...Array(5).fill("None")])
+  expect(requests).toBe(2)
+})
