@@ -219,17 +219,23 @@ export class BatchingProducer {
     if (this.#isSettling) return
     this.#isSettling = true
     try {
-      while (this.#outcomes.length > 0) for (const one of this.#outcomes.splice(0).map(this.#complete)) this.#tell(one)
+      while (this.#outcomes.length > 0) {
+        this.#failFollowers()
+        for (const one of this.#outcomes.splice(0)) this.#tell(one)
+      }
     } finally {
       this.#isSettling = false
     }
   }
 
-  readonly #complete = (outcome: Outcome): Outcome => {
-    if (outcome._tag !== "Broken") return outcome
+  /** In an outage, all lanes fail together, so their route gets all errors at once. */
+  #failFollowers(): void {
+    const broken = this.#outcomes.filter((outcome) => outcome._tag === "Broken")
+    if (broken.length === 0) return
     // A broker that is cut off still responds, but with stale metadata.
-    if (outcome.error.retriable) this.#client.askAnother()
-    return { ...outcome, records: this.#routes.get(outcome.lane.topic)!.broken(outcome.lane) }
+    if (broken.some(({ error }) => error.retriable)) this.#client.askAnother()
+    for (const [topic, own] of Map.groupBy(broken, ({ lane }) => lane.topic))
+      this.#routes.get(topic)!.broken(new Map(own.map(({ lane, error }) => [lane.partition, error])))
   }
 
   #tell(outcome: Outcome): void {

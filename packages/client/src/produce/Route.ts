@@ -86,10 +86,12 @@ export class Route {
     if (this.isDoubtful) for (const lane of this.busy) if (lane.inFlight === 0) lane.fail(error)
   }
 
-  /** Returns the records that would have followed those of a failed lane. */
-  broken({ partition }: Lane): Array<Pending> {
+  /** Fails the records that would have followed those of the failed lanes. It takes their errors by partition. */
+  broken(errors: ReadonlyMap<number | undefined, ClientError>): void {
     this.#refreshAtMs = 0
-    return this.intake.take((pending) => this.#partitionOf(pending) === partition)
+    const errorOf = (pending: Pending) => errors.get(this.#partitionOf(pending))
+    const followers = this.intake.take((pending) => errorOf(pending) !== undefined)
+    for (const [error, records] of Map.groupBy(followers, errorOf)) this.#report(failure(records, error!))
   }
 
   #partitionOf({ partition, key }: Pending): number | undefined {

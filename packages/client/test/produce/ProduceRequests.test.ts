@@ -4,9 +4,9 @@ import { ProduceApi, type ProduceRequest } from "@chronik-effect/core/protocol/m
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import * as Batch from "@chronik-effect/core/record/RecordBatch.ts"
-import { Effect, Exit } from "effect"
+import { Effect, Exit, Fiber } from "effect"
 import { expect, it } from "vitest"
-import { BatchingProducer, type ProducerOptions } from "../../src/produce/BatchingProducer.ts"
+import { BatchingProducer, type Pending, type ProducerOptions } from "../../src/produce/BatchingProducer.ts"
 import { type Handler, ledBy, on, play, requestsOf, withTopics } from "../MemoryCluster.ts"
 
 const ALL = { concurrency: "unbounded" } as const
@@ -98,4 +98,36 @@ it("writes only one copy of a record that its caller keeps giving up and sending
   )
   expect(played.result.map(({ _tag }) => _tag)).toEqual(["Some", ...Array(5).fill("None")])
   expect(requests).toBe(2)
+})
+
+it("looks at a record that waits for a lookup only twice when all partitions fail", () => {
+  const leaderless = ledBy(...WIDE.map(() => -1))
+  const [failed, seen] = [[] as Array<number>, { lookups: 0, looks: 0 }]
+  const beforeWrite = () => (++seen.lookups === 1 ? Effect.void : Effect.never)
+  const pendingFor = (partition: number): Pending => ({
+    record: {},
+    key: null,
+    bytes: 1,
+    isWithdrawn: false,
+    get partition() {
+      seen.looks++
+      return partition
+    },
+    settle: (result) => void (Exit.isFailure(result) && failed.push(partition))
+  })
+  const outage = Effect.fnUntraced(function* (producer: BatchingProducer) {
+    yield* producer.send("a", {}, { partition: WIDE.length })
+    yield* Effect.sleep(10_000)
+    const lanes = yield* Effect.forkChild(
+      Effect.forEach(WIDE.keys(), (partition) => Effect.exit(producer.send("a", {}, { partition })), ALL)
+    )
+    // The metadata is old by then, so new records wait for a lookup.
+    yield* Effect.sleep(21_000)
+    for (const partition of WIDE.keys()) producer.enqueue("a", pendingFor(partition))
+    yield* Fiber.join(lanes)
+  })
+  const topic = [...leaderless, { ...WIDE[0], partitionIndex: WIDE.length }]
+  withProducer([withTopics({ a: topic }), answering()], outage, { beforeWrite })
+  expect(failed).toEqual([...WIDE.keys()])
+  expect(seen).toEqual({ lookups: 2, looks: 2 * WIDE.length })
 })
