@@ -98,6 +98,19 @@ describe("produce", () => {
     expect((await run(`consume ${name}`)).stdout).toBe("a\n")
   })
 
+  it("says that records may have been written if it is interrupted before their acknowledgement", async () => {
+    const name = file("a\nb\n")
+    await run(`topic create ${name}`)
+    const gate = broker.faults.on("Produce", { topic: name }).after().hold()
+    const producing = run(`produce ${name} -f ${name}`)
+    await gate.waitUntilHeld()
+    process.emit("SIGINT")
+    const { code, stderr } = await producing
+    gate.open()
+    expect([code, stderr]).toEqual([130, expect.stringContaining("The next 2 records may have been written")])
+    expect((await run(`consume ${name}`)).stdout).toBe("a\nb\n")
+  })
+
   it.each([
     ['{"timestamp":5}', "", /^warning: .* replaces the timestamps of the input.\n$/],
     ['{"partition":1}', " -p 0", /^warning: --partition has no effect on the records.*\n$/],

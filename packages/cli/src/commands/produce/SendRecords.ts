@@ -61,5 +61,5 @@ export const makeSendRecords = Effect.fnUntraced(function* (
       if (fates.some((fate, at) => typeof fate === "object" && fate.appendTimeMs >= 0 && "timestamp" in records[at]!))
         warnOnce(`Topic ${topic} has message.timestamp.type=LogAppendTime, so it replaces the timestamps of the input.`)
       return error ?? Effect.void
-    })
+    }).pipe(Effect.onInterrupt(() => Effect.sync(onWritten)))
 })
