@@ -223,6 +223,8 @@ it.each([
   while (lane.tidy()) for (const step of [world.send, world.read, world.respond]) step.call(world)
   expect(partition.log.map(({ id }) => id)).toEqual([...jobs.keys()])
   expect(
-    jobs.slice(1).map(({ result }) => (typeof result === "number" ? "acknowledged" : result!.mayBeStored && "may be stored"))
+    jobs
+      .slice(1)
+      .map(({ result }) => (typeof result === "number" ? "acknowledged" : result!.mayBeStored && "may be stored"))
   ).toEqual(Array(count).fill(fate))
 })
