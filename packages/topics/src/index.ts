@@ -20,6 +20,7 @@ import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import * as Predicate from "effect/Predicate"
 import * as Schema from "effect/Schema"
+import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import type { Engine } from "./api/Engine.ts"
 import type { EncodedRecord, SendOptions, Sent, TopicOptions, TopicRecord } from "./api/Types.ts"
@@ -49,6 +50,9 @@ export interface Topics {
   readonly "~chronik-effect/Topics": unknown
 }
 
+/** Each call of a handler gets its own scope. */
+type Unscoped<R> = Exclude<R, Scope.Scope>
+
 export interface Topic<A> {
   readonly name: string
   /** Completes when the record is committed. Sends that wait at the same time share their requests. */
@@ -65,12 +69,12 @@ export interface Topic<A> {
   consume<E, R, R1 = never>(
     handler: (record: TopicRecord<A>) => Effect.Effect<unknown, E, R>,
     options: ConsumeOptions<NoInfer<E>, R1>
-  ): Effect.Effect<never, TopicError | RecordError<E>, Topics | R | R1>
+  ): Effect.Effect<never, TopicError | RecordError<E>, Topics | Unscoped<R> | R1>
   /** Like `consume`, but the handler gets several records of one partition. */
   consumeBatches<E, R, R1 = never>(
     handler: (records: NonEmptyReadonlyArray<TopicRecord<A>>) => Effect.Effect<unknown, E, R>,
     options: BatchOptions<NoInfer<E>, R1>
-  ): Effect.Effect<never, TopicError | RecordError<E>, Topics | R | R1>
+  ): Effect.Effect<never, TopicError | RecordError<E>, Topics | Unscoped<R> | R1>
   /** Reads a range without a group, by default all that the topic has now. Each partition is in order. */
   readonly stream: (options?: StreamOptions) => Stream.Stream<TopicRecord<A>, TopicError | RecordError, Topics>
   /** Returns the record that `send` would store. */
@@ -119,8 +123,9 @@ function topicOf<A>(caller: string, topic: string, format: Format<A>, options: T
   checkArgument(caller, "name", topic, text)
   checkArgument(caller, "options", options, TOPIC)
   const definition: Definition<A> = { topic, format, key: options.key }
-  const consumeWith = <E, R>(name: string, handler: Handler<A, E, R>, how: ConsumeOptions<E, R>, check: Check) =>
+  const consumeWith = <E, R, R1>(name: string, given: Handler<A, E, R>, how: ConsumeOptions<E, R1>, check: Check) =>
     Effect.flatMap(connected, (engine) => {
+      const handler = given as Handler<A, E, Unscoped<R> | R1>
       checkArgument(name, "handler", handler.handle, callback)
       checkArgument(name, "options", how, check)
       return consume(engine, joinOptionsOf(name, topic, how), { format, handler, retry: how.retry ?? DEFAULT_RETRY })
@@ -135,11 +140,11 @@ function topicOf<A>(caller: string, topic: string, format: Format<A>, options: T
         return sendAll(engine, definition, Array.from(values), how)
       }),
     consume: <E, R, R1>(handle: (record: TopicRecord<A>) => Effect.Effect<unknown, E, R>, how: ConsumeOptions<E, R1>) =>
-      consumeWith<E, R | R1>("consume()", { size: undefined, handle }, how, CONSUME),
+      consumeWith<E, R, R1>("consume()", { size: undefined, handle }, how, CONSUME),
     consumeBatches: <E, R, R1>(
       handle: (records: NonEmptyReadonlyArray<TopicRecord<A>>) => Effect.Effect<unknown, E, R>,
       how: BatchOptions<E, R1>
-    ) => consumeWith<E, R | R1>("consumeBatches()", { size: how?.size ?? BATCH_SIZE, handle }, how, CONSUME_BATCHES),
+    ) => consumeWith<E, R, R1>("consumeBatches()", { size: how?.size ?? BATCH_SIZE, handle }, how, CONSUME_BATCHES),
     stream: (how = {}) =>
       Stream.unwrap(Effect.map(connected, (engine) => streamOf(engine, format, scanOptionsOf(topic, how)))),
     encode: (value, how) => Effect.suspend(() => Effect.map(encodeAll(definition, [value], how), first)),

@@ -127,6 +127,24 @@ it("fetches only a bounded amount ahead of a handler that waits", async () => {
   await expect.poll(committed).toEqual([200])
 })
 
+it.each(["consume", "consumeBatches"] as const)("%s closes each attempt's scope before it goes on", async (call) => {
+  const { Orders, group, run, start, committed } = await setUp(broker)
+  await run(Orders.sendAll(orders(2)))
+  const events: Array<string> = []
+  const note = (event: string) => Effect.sync(() => events.push(event))
+  const transaction = () =>
+    Effect.flatMap(
+      Effect.acquireRelease(note("begin"), (_, exit) => note(exit._tag)),
+      (count) => (count === 1 ? Effect.fail("conflict") : Effect.void)
+    )
+  const consumer =
+    call === "consume" ? Orders.consume(transaction, { group }) : Orders.consumeBatches(transaction, { group, size: 1 })
+  // The scope of a layer is open for as long as the program runs.
+  start(Effect.scoped(consumer satisfies Effect.Effect<never, unknown, Topics>))
+  await expect.poll(committed).toEqual([2])
+  expect(events).toEqual(["begin", "Failure", "begin", "Success", "begin", "Success"])
+})
+
 describe("spans", () => {
   function tracing() {
     const spans: Array<Tracer.Span> = []

@@ -14,6 +14,7 @@ import * as Exit from "effect/Exit"
 import * as Pull from "effect/Pull"
 import * as Schedule from "effect/Schedule"
 import type * as Schema from "effect/Schema"
+import type * as Scope from "effect/Scope"
 import type { Claim, Content, Engine, Page, Stored } from "../api/Engine.ts"
 import type { TopicRecord } from "../api/Types.ts"
 import { attempt, RecordError, TopicError } from "./Errors.ts"
@@ -21,12 +22,11 @@ import { contentOf, decodeSome, type Format, recordOf } from "./Records.ts"
 import { store } from "./Sending.ts"
 import { hasTrace, inProcessSpan } from "./Spans.ts"
 
+type Handle<Input, E, R> = (input: Input) => Effect.Effect<unknown, E, R | Scope.Scope>
+
 export type Handler<A, E, R> =
-  | { readonly size: undefined; readonly handle: (record: TopicRecord<A>) => Effect.Effect<unknown, E, R> }
-  | {
-      readonly size: number
-      readonly handle: (records: NonEmptyReadonlyArray<TopicRecord<A>>) => Effect.Effect<unknown, E, R>
-    }
+  | { readonly size: undefined; readonly handle: Handle<TopicRecord<A>, E, R> }
+  | { readonly size: number; readonly handle: Handle<NonEmptyReadonlyArray<TopicRecord<A>>, E, R> }
 
 export interface Work<A, E, R> {
   readonly engine: Engine
@@ -120,8 +120,8 @@ export class PartitionFiber<A, E, R> {
       this.#count = records.length
       const own = this.#page.records.slice(this.#at, this.#at + this.#count)
       return hasTracer || own.some(hasTrace)
-        ? this.#inSpan(own, () => handler.handle(records))
-        : handler.handle(records)
+        ? this.#inSpan(own, () => Effect.scoped(handler.handle(records)))
+        : Effect.scoped(handler.handle(records))
     })
   }
 
@@ -129,7 +129,7 @@ export class PartitionFiber<A, E, R> {
     const { topic, format, handler } = this.#work
     assert(handler.size === undefined, "only a handler of single records gets one")
     return Effect.flatMapEager(format.decode(stored), (value) =>
-      handler.handle(recordOf(topic, this.#page.partition, stored, value))
+      Effect.scoped(handler.handle(recordOf(topic, this.#page.partition, stored, value)))
     )
   }
 
