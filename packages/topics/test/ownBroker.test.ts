@@ -1,4 +1,5 @@
 /** What needs the test kit: deleted records, transactions, request counts, faults, spans and the layers. */
+import { queryObjects } from "node:v8"
 import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { TestBroker } from "@chronik-effect/testkit/runners/effect.ts"
@@ -143,6 +144,18 @@ it.each(["consume", "consumeBatches"] as const)("%s closes each attempt's scope 
   start(Effect.scoped(consumer satisfies Effect.Effect<never, unknown, Topics>))
   await expect.poll(committed).toEqual([2])
   expect(events).toEqual(["begin", "Failure", "begin", "Success", "begin", "Success"])
+})
+
+it("keeps no memory for a retry that is over", async () => {
+  const { Orders, group, run, start, committed } = await setUp(broker)
+  await run(Orders.sendAll(orders(1)))
+  let attempts = 0
+  const flaky = () => (++attempts < 500 ? Effect.fail("busy") : Effect.void)
+  const countFibers = () => queryObjects(Effect.runFork(Effect.void).constructor, { format: "count" })
+  const before = countFibers()
+  start(Orders.consume(flaky, { group, retry: Schedule.spaced(1) }))
+  await expect.poll(committed, { timeout: 60_000 }).toEqual([1])
+  expect(countFibers() - before).toBeLessThan(250)
 })
 
 describe("spans", () => {

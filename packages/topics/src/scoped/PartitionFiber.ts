@@ -9,6 +9,7 @@ import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetter
 import { renderFailure } from "@chronik-effect/queue/api/Failures.ts"
 import type { NonEmptyReadonlyArray } from "effect/Array"
 import type * as Cause from "effect/Cause"
+import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Pull from "effect/Pull"
@@ -59,6 +60,8 @@ function deadLetterOf(original: Stored, group: string, error: RecordError<unknow
 export class PartitionFiber<A, E, R> {
   readonly #work: Work<A, E, R>
   readonly #claim: Claim
+  /** Unlike a promise, it forgets a wait that is interrupted. */
+  readonly #stopping = Deferred.makeUnsafe<undefined>()
   #page: Page
   /** The index in the page of the first record that is not finished. */
   #at = 0
@@ -69,6 +72,7 @@ export class PartitionFiber<A, E, R> {
     this.#work = work
     this.#claim = claim
     this.#page = { partition: claim.partition, records: [], end: -1 }
+    void claim.stopping.then(() => Deferred.doneUnsafe(this.#stopping, Effect.undefined))
   }
 
   /** Ends when the claim is stopping. */
@@ -151,7 +155,7 @@ export class PartitionFiber<A, E, R> {
       const { topic, retry, deadLetterTopic } = this.#work
       const { partition, records } = this.#page
       const place = { topic, partition, offset: records[this.#at]!.offset }
-      const stopping = Effect.promise(() => this.#claim.stopping)
+      const stopping = Deferred.await(this.#stopping)
       const step = yield* Schedule.toStepWithSleep(retry)
       let error = new RecordError<E>(place, 1, first)
       for (;;) {
