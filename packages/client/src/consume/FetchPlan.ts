@@ -3,6 +3,9 @@
  *
  * The main fetch has every range with room in its buffer, and waits for records unless some are known to be there.
  * While it waits, a side fetch that never waits serves the ranges that have come too late for it.
+ *
+ * Batches that exceed their shares can use up the budget. A range is then fetched only if it is awaited, or if it is in
+ * trouble, whose time runs on.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Lane } from "./Lane.ts"
@@ -24,11 +27,18 @@ export const shareOf = (budgetBytes: number, lanes: number): number =>
 
 export const hasRoom = (lane: Lane, shareBytes: number): boolean => lane.bufferedBytes < shareBytes
 
+interface Situation {
+  readonly shareBytes: number
+  /** Whether the buffers have used up the budget. */
+  readonly isFull: boolean
+  readonly isMainWaiting: boolean
+}
+
 /** `lanes` has the range that was served least recently first, because only the first is sure to get a batch. */
 export function planFetch<L extends Lane>(
   line: "main" | "side",
   lanes: Iterable<L>,
-  { shareBytes, isMainWaiting }: { readonly shareBytes: number; readonly isMainWaiting: boolean }
+  { shareBytes, isFull, isMainWaiting }: Situation
 ): FetchPlan<L> | undefined {
   assert(line === "side" || !isMainWaiting, "a leader has one waiting fetch")
   if (line === "side" && !isMainWaiting) return undefined
@@ -36,6 +46,7 @@ export function planFetch<L extends Lane>(
   for (const lane of lanes) {
     assert(!lane.isFetched, "a range that is fetched has left its leader")
     if (lane.isFetching || !hasRoom(lane, shareBytes) || (line === "side" && lane.backlog === "none")) continue
+    if (isFull && !lane.isAwaited && lane.failures === 0) continue
     // A request has a partition only once, so a second range of it takes the next turn.
     topics.getOrInsertComputed(lane.range.topic, () => new Map()).getOrInsert(lane.range.partition, lane)
   }

@@ -25,6 +25,8 @@ export class Lane {
    */
   backlog: "more" | "none" | "withheld" | "unknown"
   isFetching = false
+  /** Whether a caller has asked for the next read. */
+  isAwaited = false
   /** The expected size of the next batch. A smaller limit would starve the partition. */
   batchBytes = 0
   bufferedBytes = 0
@@ -57,6 +59,7 @@ export class Lane {
   push(read: RangeRead): void {
     assert(hasMoved(read) && read.nextOffset > this.range.from, "a buffered read moves the offset")
     this.#reads.push(read)
+    this.isAwaited = false
     this.bufferedBytes += read.receivedBytes + READ_BYTES
     this.range = { ...this.range, from: read.nextOffset }
     this.batchBytes = read.batches[0]?.length ?? this.batchBytes
@@ -71,7 +74,7 @@ export class Lane {
 
   /** A response has had no room for its batch, which probably resembles the one that was served. */
   crowdOut(servedBatchBytes: number): void {
-    this.backlog = "more"
+    this.succeed("more")
     this.batchBytes = Math.max(this.batchBytes, Math.ceil(1.5 * servedBatchBytes))
   }
 

@@ -22,6 +22,7 @@ export interface Owner<L extends Lane> {
   readonly scope: Scope.Scope
   readonly options: Omit<ReadOptions, "maxBytes">
   readonly shareBytes: () => number
+  readonly isFull: () => boolean
   /** Gets a result for each range of a fetch that began at `startMs`. */
   readonly settle: (
     lanes: ReadonlyArray<L>,
@@ -49,7 +50,7 @@ export class LeaderLines<L extends Lane> {
   }
 
   run(line: "main" | "side"): Effect.Effect<never> {
-    const { client, scope, shareBytes } = this.#owner
+    const { client, scope, shareBytes, isFull } = this.#owner
     const connection = new SharedConnection(
       (onNegotiated) => client.dedicated(this.#address, { onNegotiated, reuseFrames: true }),
       scope
@@ -60,7 +61,8 @@ export class LeaderLines<L extends Lane> {
         // The ranges that are opened or taken from in this turn share the request.
         yield* Effect.yieldNow
         this.#work[line].closeUnsafe()
-        const plan = planFetch(line, this.lanes, { shareBytes: shareBytes(), isMainWaiting: this.#isMainWaiting })
+        const situation = { shareBytes: shareBytes(), isFull: isFull(), isMainWaiting: this.#isMainWaiting }
+        const plan = planFetch(line, this.lanes, situation)
         if (plan === undefined) continue
         for (const lane of plan.lanes) lane.isFetching = true
         if (plan.maxWaitMs > 0) this.#isMainWaiting = true

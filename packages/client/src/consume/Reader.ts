@@ -5,8 +5,8 @@
  * A range with an infinite end follows the log through any outage. It fails only for an error that is not retriable, a
  * deleted topic or a truncated log. A finite range also fails after the client's timeout without progress.
  *
- * **Bounds** The buffers share a budget, but each can hold one batch. **Lifetime** The first wait for a feed starts the
- * fibers, with the services of its caller. They end with the scope.
+ * **Bounds** The buffers share a budget, which only awaited reads and the responses in flight exceed. **Lifetime** The
+ * first wait for a feed starts the fibers, with the services of its caller. They end with the scope.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
@@ -51,6 +51,8 @@ export interface Feed {
   readonly isReady: boolean
   /** Whether the last attempt to fetch has brought nothing that it should have. */
   readonly isStalled: boolean
+  /** Has the next read fetched even if other feeds have used up the budget. `take` does that too. */
+  demand(): void
   close(): void
 }
 
@@ -78,13 +80,16 @@ export class Reader {
   readonly #changed = Latch.makeUnsafe()
   readonly #leaders = new Map<string, LeaderLines<FeedLane>>()
   #fork: ((loop: Effect.Effect<never>) => void) | undefined
+  #bufferedBytes = 0
   #ended: Cause.Cause<ClientError> | undefined
 
   constructor(client: KafkaClient, scope: Scope.Scope, options: ReaderOptions = {}) {
     this.#client = client
     this.#options = options
-    const shareBytes = () => shareOf(options.budgetBytes ?? BUDGET_BYTES, this.#lanes.size)
-    this.#owner = { client, scope, options, shareBytes, settle: (...fetch) => this.#settle(...fetch) }
+    const { budgetBytes = BUDGET_BYTES } = options
+    const shareBytes = () => shareOf(budgetBytes, this.#lanes.size)
+    const isFull = () => this.#bufferedBytes >= budgetBytes
+    this.#owner = { client, scope, options, shareBytes, isFull, settle: (...fetch) => this.#settle(...fetch) }
   }
 
   /** The range must not be empty. */
@@ -93,16 +98,22 @@ export class Reader {
     this.#lanes.add(lane)
     if (this.#ended !== undefined) this.#fail(lane, this.#ended)
     else if (this.#fork !== undefined) this.#placeByCache(lane)
+    const demand = (): void => {
+      if (!lane.isAwaited && this.#owner.isFull()) lane.leader?.wake()
+      lane.isAwaited = true
+    }
     const take: Feed["take"] = Effect.suspend(() => {
       const read = this.#shift(lane)
       if (read !== undefined) return Effect.succeed(read)
       if (lane.failure !== undefined) return Effect.failCause(lane.failure)
       assert(!lane.isFetched, "a feed is not taken from after its end")
       lane.ready.closeUnsafe()
+      demand()
       return Effect.andThen(Effect.andThen(this.#start, lane.ready.await), take)
     })
     return {
       take,
+      demand,
       get isReady() {
         return lane.hasRead || lane.failure !== undefined
       },
@@ -136,8 +147,11 @@ export class Reader {
   })
 
   #shift(lane: FeedLane): RangeRead | undefined {
+    const [heldBytes, wasFull] = [lane.bufferedBytes, this.#owner.isFull()]
     const read = lane.shift()
     if (read === undefined) return undefined
+    this.#bufferedBytes -= heldBytes - lane.bufferedBytes
+    if (wasFull && !this.#owner.isFull()) for (const leader of this.#leaders.values()) leader.wake()
     if (lane.isFetched && !lane.hasRead) this.#lanes.delete(lane)
     else if (!lane.isFetching && hasRoom(lane, this.#owner.shareBytes())) lane.leader?.wake()
     return read
@@ -145,7 +159,7 @@ export class Reader {
 
   #close(lane: FeedLane): void {
     this.#lanes.delete(lane)
-    while (lane.hasRead) lane.shift()
+    while (lane.hasRead) this.#shift(lane)
     this.#fail(lane, Cause.fail(closedError()))
   }
 
@@ -267,7 +281,9 @@ export class Reader {
   }
 
   #push(lane: FeedLane, read: RangeRead): void {
+    const heldBytes = lane.bufferedBytes
     lane.push(read)
+    this.#bufferedBytes += lane.bufferedBytes - heldBytes
     if (lane.isFetched) this.#move(lane, undefined)
     this.#signal(lane)
   }

@@ -38,21 +38,28 @@ export class TopicFeeds {
     this.#open.delete(partition)
   }
 
-  /** A finite range keeps its turn unless it is stalled, so that the order does not depend on which leader is faster. */
-  *#due(): Generator<{ readonly range: Range; readonly feed: Feed }, void> {
+  /**
+   * A finite range keeps its turn unless it is stalled, so that the order does not depend on which leader is faster.
+   * Returns the feed that holds up the rest.
+   */
+  *#due(): Generator<{ readonly range: Range; readonly feed: Feed }, Feed | undefined> {
     for (const one of this.#open.values()) {
       if (one.feed.isReady) yield one
-      else if (one.range.end < Number.POSITIVE_INFINITY && !one.feed.isStalled) return
+      else if (one.range.end < Number.POSITIVE_INFINITY && !one.feed.isStalled) return one.feed
     }
+    return undefined
+  }
+
+  readonly #isDue = (): boolean => {
+    const next = this.#due().next()
+    if (next.done) next.value?.demand()
+    return !next.done
   }
 
   /** Completes once `round` has a read. */
   readonly ready: Effect.Effect<void> = Effect.suspend(() =>
     // The rest of a response arrives in the same turn.
-    Effect.andThen(
-      this.#reader.until(() => !this.#due().next().done),
-      Effect.yieldNow
-    )
+    Effect.andThen(this.#reader.until(this.#isDue), Effect.yieldNow)
   )
 
   /** Returns at most one read per partition, without waiting. */

@@ -9,6 +9,7 @@ import { Effect, type Scope } from "effect"
 import { expect, it } from "vitest"
 import type { ClientError } from "../../src/connection/ClientError.ts"
 import { type Feed, Reader, type ReaderOptions } from "../../src/consume/Reader.ts"
+import { TopicFeeds } from "../../src/consume/TopicFeeds.ts"
 import { BROKERS, ledBy, on, play, requestsOf } from "../MemoryCluster.ts"
 
 const FOREVER = Number.POSITIVE_INFINITY
@@ -52,7 +53,7 @@ class Topic {
   /** Opens a feed for each partition. */
   read<A>(
     end: number,
-    use: (feeds: ReadonlyArray<Feed>) => Effect.Effect<A, ClientError, Scope.Scope>,
+    use: (feeds: ReadonlyArray<Feed>, reader: Reader) => Effect.Effect<A, ClientError, Scope.Scope>,
     options: ReaderOptions = {}
   ) {
     const handlers = [
@@ -74,7 +75,7 @@ class Topic {
         Effect.flatMap(Effect.scope, (scope) => {
           const reader = new Reader(client, scope, options)
           const range = { topic: "t", topicId: ZERO_UUID, from: 0, end }
-          return use(this.leaders.map((_, partition) => reader.open({ ...range, partition })))
+          return use(this.leaders.map((_, partition) => reader.open({ ...range, partition })), reader)
         }),
       { delayMsOf }
     )
@@ -123,6 +124,32 @@ it("keeps to its budget while nobody takes, and serves the one feed that is take
   const played = topic.read(1_000, ([feed]) => Effect.tap(drain(feed!, 1_000), Effect.sleep(5_000)), { budgetBytes })
   expect(played.result).toBe(1_000)
   expect(topic.servedBytes).toBeLessThan(budgetBytes + 1_100 * 1_000)
+})
+
+it("keeps to its budget if the batches of many partitions exceed their shares, and still serves every taker", () => {
+  const topic = Object.assign(new Topic(Array(200).fill(1), 2), { valueBytes: 100_000 })
+  const use = Effect.fnUntraced(function* (feeds: ReadonlyArray<Feed>) {
+    yield* Effect.andThen(feeds[0]!.take, Effect.sleep(5_000))
+    const { servedBytes } = topic
+    return { servedBytes, last: yield* drain(feeds.at(-1)!, 2), others: yield* drainAll(feeds.slice(0, -1), 2) }
+  })
+  const { result } = topic.read(2, use, { budgetBytes: 1_000_000 })
+  expect(result).toMatchObject({ last: 2, others: [1, ...Array(198).fill(2)] })
+  expect(result.servedBytes).toBeLessThan(6_000_000)
+})
+
+it("fetches the partition whose turn it is, although feeds that nobody takes from have used up the budget", () => {
+  const topic = Object.assign(new Topic(Array(50).fill(1), 2), { valueBytes: 100_000 })
+  const use = Effect.fnUntraced(function* ([first]: ReadonlyArray<Feed>, reader: Reader) {
+    yield* Effect.andThen(first!.take, Effect.sleep(5_000))
+    const feeds = new TopicFeeds(reader)
+    for (const partition of [7, 8]) feeds.open({ topic: "t", topicId: ZERO_UUID, partition, from: 0, end: 2 })
+    const turns: Array<number> = []
+    while (feeds.size > 0)
+      for (const { range } of yield* Effect.andThen(feeds.ready, feeds.round)) turns.push(range.partition)
+    return turns
+  })
+  expect(topic.read(2, use, { budgetBytes: 1_000_000 }).result).toEqual([7, 8, 7, 8])
 })
 
 it("serves batches that exceed their share together, and copies them out of the response", () => {
