@@ -128,6 +128,24 @@ it("fetches only a bounded amount ahead of a handler that waits", async () => {
   await expect.poll(committed).toEqual([200])
 })
 
+it("fetches only a bounded amount ahead of a stream, however many partitions have a large batch", async () => {
+  const { name, Bytes, group, start, app } = await setUp(broker, 200)
+  const value = "x".repeat(500_000)
+  for (const partition of range(200)) await broker.produce(name, [{ partition, value }])
+  const gate = makeGate()
+  using fetches = broker.faults.on("Fetch", { topic: name }).delay(1)
+  const count = app.runPromise(Stream.runCount(Stream.tap(Bytes.stream(), () => gate.await)))
+  await fetches.waitForHits(8, { timeout: 60_000 })
+  // The heartbeats of another topic's consumer give the stream time to fetch more.
+  using heartbeats = broker.faults.on("ConsumerGroupHeartbeat", { group }).delay(1)
+  start(Topic.bytes(`${name}-idle`).consume(() => Effect.void, { group }))
+  await heartbeats.waitForHits(20, { timeout: 60_000 })
+  // A response has 8 batches.
+  expect(fetches.hits).toBeLessThan(16)
+  gate.openUnsafe()
+  expect(await count).toBe(200)
+})
+
 it.each(["consume", "consumeBatches"] as const)("%s closes each attempt's scope before it goes on", async (call) => {
   const { Orders, group, run, start, committed } = await setUp(broker)
   await run(Orders.sendAll(orders(2)))

@@ -1,14 +1,14 @@
 /** Reads a range of a topic without a group. Each partition's pages come in order, and the partitions take turns. */
 import { readOffsets, STABLE, START } from "@chronik-effect/client/admin/LogOffsets.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Range } from "@chronik-effect/client/consume/RangeRead.ts"
 import { Reader } from "@chronik-effect/client/consume/Reader.ts"
+import { TopicFeeds } from "@chronik-effect/client/consume/TopicFeeds.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
-import * as FiberSet from "effect/FiberSet"
 import * as Pull from "effect/Pull"
 import * as Queue from "effect/Queue"
 import type * as Scope from "effect/Scope"
@@ -68,28 +68,23 @@ const scanInto = Effect.fnUntraced(function* (
   const reader = new Reader(client, yield* Effect.scope, {
     onWaiting: ({ partition }, error) => onWarning(waitingText(`${topic}-${partition}`, error))
   })
-  const pump = Effect.fnUntraced(function* (whole: Range): Effect.fn.Return<void, ClientError> {
-    if (whole.from >= whole.end) return
-    const feed = reader.open(whole)
-    for (let range = whole; range.from < range.end;) {
-      const read = yield* feed.take
-      yield* Queue.offer(reads, pagesOf(range, read, advice))
-      range = { ...range, from: read.nextOffset }
-    }
-    feed.close()
+  const feeds = new TopicFeeds(reader)
+  for (const range of ranges) feeds.open(range)
+  const pump = Effect.gen(function* () {
+    while (feeds.size > 0)
+      for (const { range, read } of yield* Effect.andThen(feeds.ready, feeds.round))
+        yield* read instanceof ClientError ? read : Queue.offer(reads, pagesOf(range, read, advice))
   })
-  const pumpAll = Effect.forEach(ranges, pump, { concurrency: "unbounded", discard: true })
-  if (to !== undefined || partitions !== undefined) return yield* pumpAll
-  const later = yield* FiberSet.make<void, ClientError>()
+  if (to !== undefined || partitions !== undefined) return yield* pump
   const { topicId } = ranges[0]!
   let known = ranges.length
   const discover = Effect.gen(function* () {
     yield* Effect.sleep(DISCOVERY_MS)
     const now = yield* stillExisting(client, { topic, topicId }, onWarning)
     for (; known < now.partitions.length; known++)
-      yield* FiberSet.run(later, pump({ topic, topicId, partition: known, from: 0, end: Number.POSITIVE_INFINITY }))
+      feeds.open({ topic, topicId, partition: known, from: 0, end: Number.POSITIVE_INFINITY })
   })
-  yield* Effect.raceAllFirst([pumpAll, Effect.forever(discover), FiberSet.join(later)])
+  yield* Effect.raceFirst(pump, Effect.forever(discover))
 })
 
 /** The scan ends with `scope` at the latest, and then fails. */
