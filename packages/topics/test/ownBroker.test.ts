@@ -176,6 +176,14 @@ it("keeps no memory for a retry that is over", async () => {
   expect(countFibers() - before).toBeLessThan(250)
 })
 
+it("warns once for all the partitions that one outage holds up", async () => {
+  const { name, Orders, app, logs } = await setUp(broker, 20, { requestTimeout: 3_000 })
+  using _ = broker.faults.on("Fetch", { topic: name }).error("NOT_LEADER_OR_FOLLOWER")
+  app.runFork(Stream.runDrain(Orders.stream({ to: "never" })))
+  await until(() => logs.length > 0)
+  expect(logs[0]).toMatch(/^Warn Still waiting to read 20 partitions of orders-.*NOT_LEADER_OR_FOLLOWER/)
+})
+
 describe("spans", () => {
   function tracing() {
     const spans: Array<Tracer.Span> = []

@@ -20,7 +20,7 @@ import type { Consumer, JoinOptions } from "../api/Engine.ts"
 import { type ClaimParts, PartitionClaim } from "./Claims.ts"
 import { run } from "./Problems.ts"
 import { SpareBuffers } from "./SpareBuffers.ts"
-import { patiently, stillExisting, waitingText } from "./Waiting.ts"
+import { patiently, stillExisting, warnOfWaits } from "./Waiting.ts"
 
 const IDLE_CHECK_MS = 2_000
 
@@ -94,10 +94,7 @@ export class GroupConsumer implements Consumer {
         onNotice: (notice) => onWarning(noticeText(options, notice))
       })
       const buffers = new SpareBuffers()
-      const reader = new Reader(client, scope, {
-        copy: buffers.copy,
-        onWaiting: ({ partition }, error) => onWarning(waitingText(`${topic}-${partition}`, error))
-      })
+      const reader = new Reader(client, scope, { copy: buffers.copy, onWaiting: warnOfWaits(onWarning) })
       const onRelease = (partition: number): void => {
         this.#claims.delete(partition)
         member.release(partition)

@@ -15,7 +15,7 @@ import type * as Scope from "effect/Scope"
 import type { Bound, Page, Problem, Scan, ScanOptions } from "../api/Engine.ts"
 import { pagesOf } from "./Pages.ts"
 import { CLOSED, run } from "./Problems.ts"
-import { stillExisting, waitingText } from "./Waiting.ts"
+import { stillExisting, warnOfWaits } from "./Waiting.ts"
 
 type Failure = ClientError | Problem
 
@@ -65,9 +65,7 @@ const scanInto = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, Failure, Scope.Scope> {
   const { topic, partitions, to, onWarning } = options
   const ranges = yield* rangesOf(client, options)
-  const reader = new Reader(client, yield* Effect.scope, {
-    onWaiting: ({ partition }, error) => onWarning(waitingText(`${topic}-${partition}`, error))
-  })
+  const reader = new Reader(client, yield* Effect.scope, { onWaiting: warnOfWaits(onWarning) })
   const feeds = new TopicFeeds(reader)
   for (const range of ranges) feeds.open(range)
   const pump = Effect.gen(function* () {

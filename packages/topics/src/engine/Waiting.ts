@@ -1,6 +1,7 @@
 /** A consumer outlasts any outage, and warns while it waits. */
 import { brokerError, type ClientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { Range } from "@chronik-effect/client/consume/RangeRead.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
@@ -8,8 +9,19 @@ import * as Schedule from "effect/Schedule"
 
 const PAUSE_MS = 500
 
-export const waitingText = (place: string, { message }: ClientError): string =>
-  `Still waiting to read ${place}. ${message}`
+const waitingText = (place: string, { message }: ClientError): string => `Still waiting to read ${place}. ${message}`
+
+/** Returns a reader's `onWaiting`. The partitions that one failed request holds up share a warning. */
+export function warnOfWaits(onWarning: (message: string) => void): (range: Range, error: ClientError) => void {
+  let count = 0
+  return ({ topic, partition }, error) => {
+    if (count++ > 0) return
+    queueMicrotask(() => {
+      onWarning(waitingText(count === 1 ? `${topic}-${partition}` : `${count} partitions of ${topic}`, error))
+      count = 0
+    })
+  }
+}
 
 /** `call` must retry by itself, so that there is one warning per timeout. */
 export const patiently = <A>(
