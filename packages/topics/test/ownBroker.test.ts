@@ -1,5 +1,6 @@
 /** What needs the test kit: deleted records, transactions, request counts, faults, spans and the layers. */
 import { queryObjects } from "node:v8"
+import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { TestBroker } from "@chronik-effect/testkit/runners/effect.ts"
@@ -46,6 +47,13 @@ describe("deleted records", () => {
       /^Offsets 1 to 1 .* from offset 2/
     )
   })
+})
+
+it("says how to go on if its group's offset is beyond the end of the log", async () => {
+  const { name, Orders, group, failure, withClient } = await setUp(broker)
+  await withClient((client) => setGroupOffsets(client, group, [{ topic: name, partition: 0, offset: 50 }]))
+  const { message } = await failure(Orders.consume(() => Effect.void, { group }))
+  expect(message).toMatch(/-0 at 50: .* the log ends before the group's offset.* --shift-by 0 --execute/)
 })
 
 it("reads only committed transactions, and commits past their markers", async () => {

@@ -1,8 +1,9 @@
 /** One partition of a consumer, between the member's orders, the reader's feed and the fiber of the caller. */
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Member } from "@chronik-effect/client/consume/Member.ts"
 import type { Range, RangeRead } from "@chronik-effect/client/consume/RangeRead.ts"
 import type { Feed, Reader } from "@chronik-effect/client/consume/Reader.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { command, nameOr } from "@chronik-effect/core/text/Command.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -95,7 +96,8 @@ export class PartitionClaim implements Claim {
       }
       if (this.#read !== undefined) this.#parts.buffers.giveBack(this.#read)
       this.#read = this.#pages = undefined
-      const read = await run(this.#unlessStopped(Effect.flatMap(Deferred.await(this.#opened), ({ take }) => take)))
+      const taking = Effect.flatMap(Deferred.await(this.#opened), ({ take }) => Effect.mapError(take, this.#explain))
+      const read = await run(this.#unlessStopped(taking))
       if (read === undefined) break
       const range = this.#range!
       this.#range = { ...range, from: read.nextOffset }
@@ -124,6 +126,14 @@ export class PartitionClaim implements Claim {
 
   #unlessStopped<A, E>(wait: Effect.Effect<A, E>): Effect.Effect<A | undefined, E> {
     return Effect.raceFirst(Deferred.await(this.#stopped), wait)
+  }
+
+  /** The reader's own advice is to start again, which a group would do at the same offset. */
+  readonly #explain = (error: ClientError): ClientError => {
+    if (error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return error
+    const { topic, partition, from } = this.#range!
+    const detail = `the log ends before the group's offset, so it has lost records, as after a restore. ${this.#advice()}`
+    return brokerError(error.code, `Fetching ${topic}-${partition} at ${from}`, detail)
   }
 
   /** A shift by 0 moves only the offsets that are outside their logs. */
