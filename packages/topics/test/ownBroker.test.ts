@@ -31,6 +31,7 @@ describe("deleted records", () => {
     await run(Orders.sendAll(orders(4)))
     await deleteUpTo(test, 5)
     const error = await failure(Orders.consume(handle, { group, deadLetter: true }))
+    expect(test.logs).toEqual([expect.stringMatching(/^Error The consumer of .* stops\. .*Offsets 3 to 4 /)])
     expect(error).toMatchObject({ code: "RECORDS_DELETED", reason: { topic: name, partition: 0, from: 3, end: 5 } })
     expect(error.message).toContain(`run "chronik-effect group reset ${group} --topic ${name} --shift-by 0 --execute"`)
     expect(records).toEqual([])

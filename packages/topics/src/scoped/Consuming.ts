@@ -2,6 +2,7 @@
  * `consume`: supervises one fiber per partition. If one of them fails, or the effect is interrupted, all stop gracefully:
  * running handlers end, their offsets are committed, and the consumer leaves its group.
  */
+import { reasonOf } from "@chronik-effect/queue/api/Failures.ts"
 import { TEST_STOP_MS } from "@chronik-effect/queue/scoped/WorkerFibers.ts"
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
@@ -65,6 +66,11 @@ export const consume = Effect.fnUntraced(function* <A, E, R>(
     "CLOSED",
     `The consumer of ${topic} has stopped, because the layer of its Topics is closed.`
   )
+  // In a layer, nobody may join the consumer's fiber, and the program would run on without it.
+  const logFailure = (error: unknown) =>
+    error === closed
+      ? Effect.void
+      : Effect.logError(`The consumer of ${topic} in group ${group} stops. ${reasonOf(error)}`)
   return yield* Effect.acquireUseRelease(
     attemptNow(() => engine.join({ ...options, onClaim, onWarning })),
     ({ ended }) =>
@@ -74,7 +80,7 @@ export const consume = Effect.fnUntraced(function* <A, E, R>(
           attempt(() => ended),
           Effect.fail(closed)
         )
-      ),
+      ).pipe(Effect.tapCause((cause) => logFailure(Cause.squash(cause)))),
     (consumer, exit) =>
       Effect.gen(function* () {
         consumer.stop(timeoutMs)
