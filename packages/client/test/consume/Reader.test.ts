@@ -75,7 +75,10 @@ class Topic {
         Effect.flatMap(Effect.scope, (scope) => {
           const reader = new Reader(client, scope, options)
           const range = { topic: "t", topicId: ZERO_UUID, from: 0, end }
-          return use(this.leaders.map((_, partition) => reader.open({ ...range, partition })), reader)
+          return use(
+            this.leaders.map((_, partition) => reader.open({ ...range, partition })),
+            reader
+          )
         }),
       { delayMsOf }
     )
