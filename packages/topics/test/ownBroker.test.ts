@@ -1,5 +1,5 @@
 /** What needs the test kit: deleted records, transactions, request counts, faults, spans and the layers. */
-import { queryObjects } from "node:v8"
+import { promiseHooks } from "node:v8"
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
@@ -177,12 +177,16 @@ it("keeps no memory for a retry that is over", async () => {
   const { Orders, group, run, start, committed } = await setUp(broker)
   await run(Orders.sendAll(orders(1)))
   let attempts = 0
-  const flaky = () => (++attempts < 500 ? Effect.fail("busy") : Effect.void)
-  const countFibers = () => queryObjects(Effect.runFork(Effect.void).constructor, { format: "count" })
-  const before = countFibers()
+  const flaky = () => (++attempts < 100 ? Effect.fail("busy") : Effect.void)
+  // A pending promise keeps every callback that was ever added to it.
+  const callbacks = new Map<unknown, number>()
+  const stopCounting = promiseHooks.onInit((_, parent) => {
+    if (parent !== undefined) callbacks.set(parent, (callbacks.get(parent) ?? 0) + 1)
+  })
+  onTestFinished(() => void stopCounting())
   start(Orders.consume(flaky, { group, retry: Schedule.spaced(1) }))
-  await expect.poll(committed, { timeout: 60_000 }).toEqual([1])
-  expect(countFibers() - before).toBeLessThan(250)
+  await expect.poll(committed).toEqual([1])
+  expect(callbacks.values().find((count) => count > 50)).toBeUndefined()
 })
 
 it("warns once for all the partitions that one outage holds up", async () => {
