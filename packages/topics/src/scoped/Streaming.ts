@@ -50,4 +50,5 @@ export const streamOf = <A>(
   format: Format<A>,
   options: Omit<ScanOptions, "onWarning">
 ): Stream.Stream<TopicRecord<A>, TopicError | RecordError> =>
-  Stream.scoped(Stream.fromPull(pullOf(engine, format, options)))
+  // `Stream.scoped` would end the scan if one pull is interrupted.
+  Stream.unwrap(Effect.map(pullOf(engine, format, options), (pull) => Stream.fromPull(Effect.succeed(pull))))
