@@ -86,10 +86,15 @@ describe("a consumer", () => {
     const { records, handle } = ofOrders()
     start(Orders.consume(handle, { group }))
     await until(async () => records.length > 0 || void (await run(Orders.sendAll(orders(17)))))
-    using fetches = broker.faults.on("Fetch", { clientId }).delay(1)
-    await fetches.waitForHits(2)
-    using moved = broker.faults.on("Fetch", { clientId, partition: records[0]!.partition }).delay(1)
-    await fetches.waitForHits(fetches.hits + 2)
+    const fetchesOf = (partition: number) => broker.faults.on("Fetch", { clientId, topic: name, partition }).delay(1)
+    const { partition } = records[0]!
+    {
+      using earlier = fetchesOf(1 - partition)
+      await earlier.waitForHits(2)
+    }
+    using moved = fetchesOf(partition)
+    using kept = fetchesOf(1 - partition)
+    await until(() => moved.hits + kept.hits >= 3)
     expect(moved.hits).toBe(0)
   })
 })
