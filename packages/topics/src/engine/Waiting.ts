@@ -4,6 +4,7 @@ import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connecti
 import type { Range } from "@chronik-effect/client/consume/RangeRead.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 
@@ -16,7 +17,7 @@ export function warnOfWaits(onWarning: (message: string) => void): (range: Range
   let count = 0
   return ({ topic, partition }, error) => {
     if (count++ > 0) return
-    queueMicrotask(() => {
+    runtime.afterCallback(() => {
       onWarning(waitingText(count === 1 ? `${topic}-${partition}` : `${count} partitions of ${topic}`, error))
       count = 0
     })
