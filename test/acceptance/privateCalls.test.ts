@@ -19,10 +19,14 @@ import { CommitMirrorOffsetsApi } from "@chronik-effect/core/protocol/private/Co
 import { ImportBatchesApi } from "@chronik-effect/core/protocol/private/ImportBatches.ts"
 import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
 import { ResetPartitionApi } from "@chronik-effect/core/protocol/private/ResetPartition.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
 import { Measures } from "@chronik-effect/server/observe/Measures.ts"
 import { Context, Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
+import { commandLine } from "../support/CommandLine.ts"
 import { type OpenNode, openNode } from "../support/OpenNode.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchOf, createTopic } from "../support/raw/Requests.ts"
@@ -84,6 +88,43 @@ describe("a node", () => {
     expect(await run(connection.request(ImportBatchesApi, target))).toMatchObject({ errorCode: 0, endOffset: 3 })
     expect(await run(connection.request(CheckImportBacklogApi, target))).toMatchObject({ errorCode: 0 })
     expect(measured()).toContain("Produce")
+  })
+
+  it("imports into each partition of a list on its own, also compressed batches", async () => {
+    using peer = await Peer.connect(node.port)
+    await createTopic(peer, "list", { "import.source": source }, 4)
+    const id = node.metadata.image().topic("list")!.topicId
+    const part = (partition: number, baseOffset: number, codec: Codec, from = source) => {
+      const records = buildBatch([{ value: Buffer.alloc(999) }], { baseOffset, codec, compress })
+      return { topicId: id, partition, source: from, timeoutMs: 60_000, records }
+    }
+    const send = async (...[first, ...more]: ReadonlyArray<ReturnType<typeof part>>) => {
+      const response = await run(connection.request(ImportBatchesApi, { ...first, more }))
+      return [response, ...response.more].map(({ errorCode, endOffset }) => `${errorName(errorCode)} ${endOffset}`)
+    }
+    const { GZIP, NONE } = Codec
+    const first = send(part(0, 5, GZIP), part(1, 0, GZIP), part(2, 0, NONE, "other"), part(3, 0, GZIP))
+    const pipelined = send(part(3, 1, NONE), part(0, 0, NONE))
+    expect(await first).toEqual(["OFFSET_OUT_OF_RANGE -1", "NONE 1", "INVALID_TOPIC_EXCEPTION -1", expect.any(String)])
+    expect(await pipelined).toEqual(["NONE 2", "NONE 1"])
+    expect(await send(...Array.from({ length: 101 }, () => part(2, 0, NONE)))).toEqual(["INVALID_REQUEST -1"])
+    expect(await peer.call(ImportBatchesApi, 0, part(2, 0, GZIP))).toMatchObject({ errorCode: 0, endOffset: 1 })
+  })
+
+  it("authorizes each topic of an import", async () => {
+    using peer = await Peer.connect(node.port)
+    const parts = []
+    for (const name of ["mine", "theirs"]) {
+      await createTopic(peer, name, { "import.source": source }, 1)
+      const { topicId } = node.metadata.image().topic(name)!
+      parts.push({ topicId, source, timeoutMs: 60_000, records: batchOf(["v"]) })
+    }
+    const words = "acl add other write --topic theirs --yes".split(" ")
+    expect(await commandLine(...words, "-b", `127.0.0.1:${node.port}`)).toMatchObject({ code: 0 })
+    expect(await run(connection.request(ImportBatchesApi, { ...parts[0], more: parts.slice(1) }))).toMatchObject({
+      endOffset: 1,
+      more: [{ errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }]
+    })
   })
 
   it("replaces only the expected offset, and only for the topic's phase and source cluster", async () => {

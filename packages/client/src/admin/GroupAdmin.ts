@@ -320,10 +320,11 @@ export const groupOffsetsAt = Effect.fnUntraced(function* (
   return isError(offsets) ? yield* offsets : offsets
 })
 
-/** Returns all committed offsets of some groups of one coordinator, without their metadata. */
+/** Returns all committed offsets of some groups of one coordinator. */
 export const offsetsOfGroupsAt = Effect.fnUntraced(function* (
   connection: Connection,
-  groupIds: ReadonlyArray<string>
+  groupIds: ReadonlyArray<string>,
+  { omitsMetadata = true }: { readonly omitsMetadata?: boolean } = {}
 ): Effect.fn.Return<ByGroup<ReadonlyArray<CommittedOffset>>, ClientError> {
   const version = connection.versionOf(OffsetFetchApi)
   if (typeof version !== "number" || version < MANY_GROUPS_FROM || groupIds.length === 0) {
@@ -331,7 +332,7 @@ export const offsetsOfGroupsAt = Effect.fnUntraced(function* (
     const all = yield* Effect.forEach(groupIds, read, { concurrency: OLD_REQUESTS_AT_ONCE })
     return new Map(groupIds.map((id, at) => [id, all[at]!]))
   }
-  const request = { groups: groupIds.map((groupId) => ({ groupId, topics: null })), omitsMetadata: true }
+  const request = { groups: groupIds.map((groupId) => ({ groupId, topics: null })), omitsMetadata }
   const { groups } = yield* connection.requestIn(OffsetFetchApi, Math.min(version, BY_NAME_MAX), request)
   const rowOf = rowsOf(groupIds, groups, ({ groupId }) => groupId)
   const found = new Map<string, ReadonlyArray<CommittedOffset> | ClientError>()

@@ -21,7 +21,7 @@ import {
 import { type GroupStates, withStates } from "./GroupStates.ts"
 import { END, PAGED, readOffsets, START } from "./LogOffsets.ts"
 import { readTopicLogs, type TopicLogs } from "./LogSpans.ts"
-import { lookUpShareGroup, setShareOffsets, shareOffsets } from "./ShareGroupAdmin.ts"
+import { lookUpShareGroup, type ShareLookup, setShareOffsets, shareOffsets } from "./ShareGroupAdmin.ts"
 import { findTopics } from "./TopicAdmin.ts"
 
 const keyOf = ({ topic, partition }: TopicPartition): string => `${topic} ${partition}`
@@ -59,18 +59,28 @@ export const storeOffsets = (
 ): Effect.Effect<void, ClientError> => (isShare ? setShareOffsets : setGroupOffsets)(client, groupId, offsets)
 
 /** Finds out a group's type. With `wantsShare`, a new group is a share group, and any other type is an error. */
-export const resolveGroup = Effect.fnUntraced(function* (
+export const resolveGroup = (
   client: KafkaClient,
   groupId: string,
   wantsShare: boolean
+): Effect.Effect<GroupRef, ClientError> =>
+  Effect.flatMap(
+    client.at(toGroup(groupId), (connection) => lookUpShareGroup(connection, groupId)),
+    (found) => resolveFound({ groupId, isShare: wantsShare }, found, lookUpGroup(client, groupId))
+  )
+
+/** Like `resolveGroup`, for a caller that has looked the group up. `described` has the group of any type, if it exists. */
+export const resolveFound = Effect.fnUntraced(function* (
+  { groupId, isShare: wantsShare }: GroupRef,
+  found: ShareLookup,
+  described: Effect.Effect<DescribedGroup | undefined, ClientError>
 ): Effect.fn.Return<GroupRef, ClientError> {
-  const found = yield* client.at(toGroup(groupId), (connection) => lookUpShareGroup(connection, groupId))
   if (typeof found !== "string" || !wantsShare) return { groupId, isShare: typeof found !== "string" }
   if (found === "unsupported") {
     const message = `Cannot use ${groupId} as a share group: the cluster does not support share groups, or has disabled them.`
     return yield* clientError("unsupported", message)
   }
-  const other = yield* lookUpGroup(client, groupId)
+  const other = yield* described
   if (other === undefined || other.type === "share") return { groupId, isShare: true }
   return yield* clientError(
     "unsupported",

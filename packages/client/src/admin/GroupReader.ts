@@ -9,8 +9,8 @@ import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { isError } from "../connection/Leaders.ts"
 import { type DescribedGroup, describeGroupsAt, type GroupListing, offsetsOfGroupsAt } from "./GroupAdmin.ts"
-import { logsOfPlaces, placesIn, progressIn, type StoredOffset } from "./GroupPositions.ts"
-import { atCoordinators, type ByGroup, type GroupCall } from "./GroupRouting.ts"
+import { type GroupRef, logsOfPlaces, placesIn, progressIn, type StoredOffset } from "./GroupPositions.ts"
+import { askAboutGroups, atCoordinators, type ByGroup, type GroupCall } from "./GroupRouting.ts"
 import { lackedAmong } from "./Permitted.ts"
 import { shareOffsetsAt } from "./ShareGroupAdmin.ts"
 
@@ -74,6 +74,26 @@ export function readGroups<E>(
       ids.map((id) => byId.get(id)!)
     )
   return atCoordinators(client, byId.keys(), { call, visit })
+}
+
+/** Like `storedOffsets`, for many groups. The offsets have their metadata. */
+export function offsetsOfGroups(
+  client: KafkaClient,
+  groups: ReadonlyArray<GroupRef>
+): Effect.Effect<ByGroup<ReadonlyArray<StoredOffset>>> {
+  const shareIds = new Set(groups.flatMap(({ groupId, isShare }) => (isShare ? groupId : [])))
+  const call = Effect.fnUntraced(function* (connection: Connection, ids: ReadonlyArray<string>) {
+    const byType = Map.groupBy(ids, (id) => shareIds.has(id))
+    return new Map<string, ReadonlyArray<StoredOffset> | ClientError>([
+      ...(yield* offsetsOfGroupsAt(connection, byType.get(false) ?? [], { omitsMetadata: false })),
+      ...(yield* shareOffsetsAt(connection, byType.get(true) ?? []))
+    ])
+  })
+  return askAboutGroups(
+    client,
+    groups.map(({ groupId }) => groupId),
+    call
+  )
 }
 
 export interface LagScope {

@@ -131,3 +131,15 @@ export const atCoordinators = Effect.fnUntraced(function* <A, E>(
   if (ended._tag === "Failure") yield* visit(new Map(Array.from(open, ([id, error]) => [id, error ?? ended.failure])))
   else if (ended.success._tag === "Failure") return yield* Effect.fail(ended.success.failure)
 })
+
+/** Like `atCoordinators`, for a caller that needs all results at once. They are in the order of `groupIds`. */
+export const askAboutGroups = Effect.fnUntraced(function* <A>(
+  client: KafkaClient,
+  groupIds: ReadonlyArray<string>,
+  call: GroupCall<A, never>["call"]
+): Effect.fn.Return<ByGroup<A>> {
+  const results = new Map<string, A | ClientError>()
+  const visit = (page: ByGroup<A>) => Effect.sync(() => page.forEach((result, id) => void results.set(id, result)))
+  yield* atCoordinators(client, groupIds, { call, visit })
+  return new Map(groupIds.map((id) => [id, results.get(id)!]))
+})

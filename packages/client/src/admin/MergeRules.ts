@@ -13,6 +13,7 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { DescribePermissionApi } from "@chronik-effect/core/protocol/private/DescribePermission.ts"
+import { ImportBatchesApi } from "@chronik-effect/core/protocol/private/ImportBatches.ts"
 import { PreviewConfigsApi } from "@chronik-effect/core/protocol/private/PreviewConfigs.ts"
 import {
   ValidateRequestApi,
@@ -20,9 +21,11 @@ import {
 } from "@chronik-effect/core/protocol/private/ValidateRequest.ts"
 import { RESOURCE_TYPES } from "./ConfigAdmin.ts"
 
-/** The most requests in one. ValidateRequest looks for an error only among this many topics. */
+/** The most requests in one. ValidateRequest looks for an error only among this many topics, and ImportBatches takes no more. */
 export const MERGED_MAX = 100
 export const MERGED_PARTITIONS_MAX = 2_000
+export const MERGED_BYTES_MAX = 1024 * 1024
+const MANY_IMPORTS_FROM = 1
 /** Stands for the broker's default, which is unknown. */
 const ASSUMED_PARTITIONS = 50
 
@@ -33,11 +36,13 @@ export interface Subject {
   /** Only requests with the same options are merged. */
   readonly options?: unknown
   readonly partitions?: number | undefined
+  /** The size of its records. */
+  readonly bytes?: number | undefined
 }
 
 export interface MergeRule<Req = unknown, Res = unknown> {
   /** Returns undefined unless the request is about one subject, and can be merged. */
-  subjectOf(request: Req): Subject | undefined
+  subjectOf(request: Req, version: number): Subject | undefined
   join(requests: ReadonlyArray<Req>): Req
   /** Returns the response to each request. A request without one must be sent alone. */
   split(response: Res, requests: ReadonlyArray<Req>): ReadonlyArray<Res | undefined>
@@ -162,6 +167,17 @@ export const MERGE_RULES: ReadonlyMap<number, MergeRule> = new Map([
         const answer = at === 0 ? response : response.more[at - 1]
         return answer && { ...response, isPermitted: answer.isPermitted }
       })
+  }),
+  rule(ImportBatchesApi, {
+    subjectOf: ({ topicId, partition, records, more }, version) =>
+      version < MANY_IMPORTS_FROM || more?.length
+        ? undefined
+        : { name: `${topicId} ${partition}`, bytes: records?.length },
+    join: ([first, ...more]) => ({ ...first, more }),
+    split: (response, requests) => {
+      const missing = { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: response.errorMessage, endOffset: -1 }
+      return requests.map((_, at) => ({ ...response, ...(at > 0 && (response.more[at - 1] ?? missing)), more: [] }))
+    }
   }),
   rule(PreviewConfigsApi, {
     subjectOf: (request) => {

@@ -8,12 +8,13 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
+import { chunksOf } from "effect/Array"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type { ClientError } from "../connection/ClientError.ts"
 import { type Connection, RequestGate } from "../connection/Connection.ts"
-import { MERGE_RULES, MERGED_MAX, MERGED_PARTITIONS_MAX, type Subject } from "./MergeRules.ts"
+import { MERGE_RULES, MERGED_BYTES_MAX, MERGED_MAX, MERGED_PARTITIONS_MAX, type Subject } from "./MergeRules.ts"
 
 /** A batch goes out once no task has asked for anything in this many turns of the event loop. */
 const QUIET_TURNS = 4
@@ -30,6 +31,7 @@ interface Batch {
   /** By the name of the subject. */
   readonly entries: Map<string, Entry>
   partitions: number
+  bytes: number
 }
 
 type Send = (request: unknown) => Effect.Effect<unknown, ClientError>
@@ -37,10 +39,14 @@ type Send = (request: unknown) => Effect.Effect<unknown, ClientError>
 const isEqualRead = (api: Api, a: unknown, b: unknown): boolean =>
   !api.changesState && JSON.stringify(a) === JSON.stringify(b)
 
-function fits(api: Api, { entries, partitions }: Batch, subject: Subject, request: unknown): boolean {
+function fits(api: Api, { entries, partitions, bytes }: Batch, subject: Subject, request: unknown): boolean {
   const same = entries.get(subject.name)
   if (same !== undefined) return isEqualRead(api, same.request, request)
-  return entries.size < MERGED_MAX && partitions + (subject.partitions ?? 0) <= MERGED_PARTITIONS_MAX
+  return (
+    entries.size < MERGED_MAX &&
+    partitions + (subject.partitions ?? 0) <= MERGED_PARTITIONS_MAX &&
+    bytes + (subject.bytes ?? 0) <= MERGED_BYTES_MAX
+  )
 }
 
 const sendBatch = Effect.fnUntraced(function* (api: Api, batch: Batch, send: Send) {
@@ -67,16 +73,18 @@ class Batches {
     { version, request, send }: { version: number; request: unknown; send: Send }
   ) {
     const subject =
-      MERGE_RULES.get(api.key)?.subjectOf(request) ?? (api.changesState ? undefined : { name: "", options: [request] })
+      MERGE_RULES.get(api.key)?.subjectOf(request, version) ??
+      (api.changesState ? undefined : { name: "", options: [request] })
     if (subject === undefined) return send(request)
     this.#asked++
     const byKind = this.#open.getOrInsertComputed(connection, () => new Map())
     const alike = byKind.getOrInsert(JSON.stringify([api.key, version, subject.options]), [])
     const found = alike.find((one) => fits(api, one, subject, request))
-    const batch = found ?? { entries: new Map<string, Entry>(), partitions: 0 }
+    const batch = found ?? { entries: new Map<string, Entry>(), partitions: 0, bytes: 0 }
     if (found === undefined) alike.push(batch)
     const entry = batch.entries.getOrInsertComputed(subject.name, () => {
       batch.partitions += subject.partitions ?? 0
+      batch.bytes += subject.bytes ?? 0
       return { request, waiting: 0, response: Deferred.makeUnsafe() }
     })
     entry.waiting++
@@ -118,3 +126,16 @@ export const merging = <A, E, R>(tasks: Effect.Effect<A, E, R>): Effect.Effect<A
       return batches.request(connection, api, { version, request, send })
     })
   })
+
+/** Runs a task for each item with merged requests, a page at a time. All tasks of a page end before its first error counts. */
+export const forEachMerged = Effect.fnUntraced(function* <A, B, E, R>(
+  items: Iterable<A>,
+  task: (item: A) => Effect.Effect<B, E, R>
+): Effect.fn.Return<Array<B>, E, R> {
+  const results: Array<B> = []
+  for (const page of chunksOf(items, MERGED_MAX)) {
+    const all = Effect.forEach(page, (item) => Effect.result(task(item)), { concurrency: "unbounded" })
+    for (const result of yield* page.length > 1 ? merging(all) : all) results.push(yield* Effect.fromResult(result))
+  }
+  return results
+})

@@ -41,7 +41,7 @@ const checked = <A extends Outcome>(what: string, outcome: A | undefined): Effec
   outcome?.errorCode === ErrorCode.NONE ? Effect.succeed(outcome) : Effect.fail(errorOf(what, outcome))
 
 /** "unsupported" means that the cluster has no share groups, or has disabled them. */
-type ShareLookup = ShareGroupDescribeResponse["groups"][number] | "unsupported" | "missing"
+export type ShareLookup = ShareGroupDescribeResponse["groups"][number] | "unsupported" | "missing"
 
 /** Asks the coordinator of the groups. */
 export const lookUpShareGroups = Effect.fnUntraced(function* (

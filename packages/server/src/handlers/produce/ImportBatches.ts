@@ -1,5 +1,5 @@
 /**
- * ImportBatches (private): appends batches to one partition at the offsets in their headers
+ * ImportBatches (private): appends batches to partitions at the offsets in their headers
  * (docs/internals/restore.md). A batch that does not start at the log's end gets OFFSET_OUT_OF_RANGE, so a retry cannot
  * add a duplicate.
  */
@@ -28,10 +28,11 @@ const OTHER_SOURCE = `The topic's ${IMPORT_SOURCE} does not name this mirror or 
 
 export const make = (services: ProduceServices): HotHandler => importHandler(services, ImportBatchesApi, importBatches)
 
-const importBatches: ImportOperation<ImportBatchesRequest> = (
-  { partitions, codecs },
+const importBatches: ImportOperation<ImportBatchesRequest["more"][number]> = (
+  { partitions },
   { topicId, partition: index, source, timeoutMs, records },
-  { connection }
+  _request,
+  codecs
 ) => {
   const partition = partitions.servingById(topicId, index)
   if (typeof partition === "number") return rejected(partition)
@@ -47,13 +48,11 @@ const importBatches: ImportOperation<ImportBatchesRequest> = (
   countGarbage(bytes.length)
   const inTime = Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => rejected(ErrorCode.REQUEST_TIMED_OUT) })
   if (importProblem(bytes, NO_CODECS) === undefined) return inTime(appendAll(partition, source, bytes))
-  // The codec pool takes one job per connection.
-  connection.hold()
+  const submit = codecs.reserve()
   return Effect.callback<CodecResult | CodecThreadFailed>((resume) =>
-    codecs.submit({ kind: "import", bytes, bytesMax: BATCH_DECOMPRESSED_BYTES_MAX }, (result) => {
+    submit({ kind: "import", bytes, bytesMax: BATCH_DECOMPRESSED_BYTES_MAX }, (result) =>
       resume(Effect.succeed(result))
-      connection.unhold()
-    })
+    )
   ).pipe(
     Effect.flatMap((result) => {
       if (result instanceof CodecThreadFailed) return rejected(ErrorCode.KAFKA_STORAGE_ERROR, result.message)

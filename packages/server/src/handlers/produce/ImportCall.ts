@@ -6,7 +6,10 @@ import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.t
 import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type { CheckImportBacklogResponse } from "@chronik-effect/core/protocol/private/CheckImportBacklog.ts"
-import type { ImportBatchesResponse } from "@chronik-effect/core/protocol/private/ImportBatches.ts"
+import {
+  IMPORT_PARTITIONS_MAX,
+  type ImportBatchesResponse
+} from "@chronik-effect/core/protocol/private/ImportBatches.ts"
 import { Cause, Effect } from "effect"
 import { logAssertion } from "../../actor/Assertions.ts"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
@@ -14,22 +17,35 @@ import type { Request } from "../../network/RequestHandler.ts"
 import { importAccessError } from "../access/RecordAccess.ts"
 import type { HotHandler } from "../request/Handler.ts"
 import { bodyOf } from "../request/RequestBody.ts"
+import { CodecTurns } from "./CodecTurns.ts"
 import type { ProduceServices } from "./ProduceServices.ts"
 
 type Response = Partially<ImportBatchesResponse>
 export type Outcome = Effect.Effect<Response>
 
 /** Runs in the socket's callback, and returns the rest of the work. */
-export type ImportOperation<Call> = (services: ProduceServices, call: Call, request: Request) => Outcome
+export type ImportOperation<Call> = (
+  services: ProduceServices,
+  call: Call,
+  request: Request,
+  codecs: CodecTurns
+) => Outcome
 
 const DENIED = "Writing at chosen offsets needs Alter on the cluster and Write on the topic."
+const TOO_MANY = `An import request has at most ${IMPORT_PARTITIONS_MAX} partitions.`
 
 export const rejected = (errorCode: ErrorCode, errorMessage: string | null = null): Outcome =>
   Effect.succeed({ errorCode, errorMessage })
 
+const joined = (outcomes: ReadonlyArray<Outcome>): Outcome =>
+  outcomes.length === 1
+    ? outcomes[0]!
+    : Effect.map(Effect.all(outcomes, { concurrency: "unbounded" }), ([first, ...more]) => ({ ...first, more }))
+
+/** Authorizes and runs each partition of a request like a request of its own. */
 export const importHandler = <Call extends { readonly topicId: string }>(
   services: ProduceServices,
-  api: Api<Call, CheckImportBacklogResponse | ImportBatchesResponse>,
+  api: Api<Call & { readonly more?: ReadonlyArray<Call> }, CheckImportBacklogResponse | ImportBatchesResponse>,
   operation: ImportOperation<Call>
 ): HotHandler => ({
   api,
@@ -41,11 +57,18 @@ export const importHandler = <Call extends { readonly topicId: string }>(
     const respond = (response: Response): void => {
       request.respond(encodeResponseFrame(api, apiVersion, correlationId, { ...response, throttleTimeMs }))
       const nowMicros = monotonicMicros()
-      recorder.responded(request, nowMicros, response.errorCode ?? ErrorCode.NONE, 0, 0, 0, 0, 0, 0, -1, -1)
+      const failed = [response, ...(response.more ?? [])].find(({ errorCode }) => errorCode)
+      recorder.responded(request, nowMicros, failed?.errorCode ?? ErrorCode.NONE, 0, 0, 0, 0, 0, 0, -1, -1)
       measures.responded(request.apiKey, nowMicros - request.receivedAtMicros)
     }
-    const denied = access && importAccessError(access, request.connection, call.topicId)
-    const outcome = denied ? rejected(denied, DENIED) : operation(services, call, request)
+    const codecs = new CodecTurns(services.codecs, request.connection)
+    const start = (part: Call): Outcome => {
+      const denied = access && importAccessError(access, request.connection, part.topicId)
+      return denied ? rejected(denied, DENIED) : operation(services, part, request, codecs)
+    }
+    const parts = [call, ...(call.more ?? [])]
+    const outcome =
+      parts.length > IMPORT_PARTITIONS_MAX ? rejected(ErrorCode.INVALID_REQUEST, TOO_MANY) : joined(parts.map(start))
     services.runFork(
       Effect.catchCause(Effect.map(outcome, respond), (cause) =>
         Effect.map(logAssertion(cause), () => request.close(`an import request failed: ${Cause.pretty(cause)}`))
