@@ -9,6 +9,7 @@
  */
 import { grouping } from "@chronik-effect/core/base/Work.ts"
 import type { LogSpan } from "@chronik-effect/core/model/Lag.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { chunksOf } from "effect/Array"
 import * as Clock from "effect/Clock"
@@ -20,11 +21,13 @@ import type { BrokerAddress } from "../connection/ClientOptions.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { isError } from "../connection/Leaders.ts"
-import { fetchOnce, recordsOf, visitBatches } from "./Fetch.ts"
+import { type Fetched, fetchMany, fetchOnce, recordsOf, visitBatches } from "./Fetch.ts"
 
 const REMEMBERED_MAX = 100_000
 /** A read counts once more for each of these that it returns or decompresses. */
 const READ_BYTES = 128 * 1024
+/** The limit per partition in a shared request. It is the default batch size of the Java producer. */
+const SHARED_BYTES = 16 * 1024
 const RECHECK_AFTER_MS = 10_000
 const RECHECKS_MAX = 20
 /** A timestamp that is further in the future says nothing about the record's age. */
@@ -48,6 +51,8 @@ export interface LagPlace {
 export interface LagLimits {
   readonly readsPerLeader: number
   readonly timeoutMs: number
+  /** How many reads share a request. That saves round trips, but fetches more than the first batch. Default: 1. */
+  readonly readsPerRequest?: number
 }
 
 /** A search for the first unread record. The next measurement continues it. */
@@ -99,6 +104,17 @@ function* inTurns(pairs: ReadonlyArray<ReadonlyArray<Reading>>, nowMs: number): 
   }
 }
 
+/** Unlike `Iterator.take`, it leaves the iterator open. */
+function takeFrom<A>(items: Iterator<A>, count: number): Array<A> {
+  const taken: Array<A> = []
+  while (taken.length < count) {
+    const next = items.next()
+    if (next.done) break
+    taken.push(next.value)
+  }
+  return taken
+}
+
 const logKey = ({ topic, partition }: LagPlace): string => `${topic} ${partition}`
 
 /** Leaves out the logs for which the broker returns an error. */
@@ -112,15 +128,31 @@ const logsAt = Effect.fnUntraced(function* (connection: Connection, places: Read
   return logs
 })
 
-/** Looks for the first record from `offset` in one response. */
+const hasWholeBatch = ({ records }: Fetched): boolean =>
+  records.length >= RecordBatch.HEADER_BYTES && RecordBatch.sizeInBytes(records, 0) <= records.length
+
+/** Fetches for several readings with one request. Returns the responses that have a batch. The others need a read alone. */
+const fetchShared = Effect.fnUntraced(function* (connection: Connection, readings: ReadonlyArray<Reading>) {
+  const asked = [...new Map(readings.map((one) => [logKey(one.place), one])).values()]
+  const served = new Map<Reading, Fetched>()
+  if (asked.length === 1) return served
+  const places = asked.map(({ place, search }) => ({ ...place, offset: search.offset, maxBytes: SHARED_BYTES }))
+  const limits = { maxBytes: SHARED_BYTES * places.length, minBytes: 0, maxWaitMs: 0 }
+  const all = yield* Effect.catch(fetchMany(connection, places, limits), (error) =>
+    Effect.as(Effect.logDebug("Cannot read the first unread records of several partitions.", error), [])
+  )
+  for (const [at, one] of all.entries()) if (!isError(one) && hasWholeBatch(one)) served.set(asked[at]!, one)
+  return served
+})
+
+/** Looks for the first record from `offset` in one response, which a shared request may have brought already. */
 const readOnce = Effect.fnUntraced(function* (
   connection: Connection,
   place: LagPlace,
-  offset: number,
-  maxBytes: number
+  { offset, maxBytes, shared }: { offset: number; maxBytes: number; shared: Fetched | undefined }
 ) {
   const request = { ...place, offset, maxBytes, minBytes: 0, maxWaitMs: 0 }
-  const stable = yield* fetchOnce(connection, request)
+  const stable = shared ?? (yield* fetchOnce(connection, request))
   const isInOpenTransaction = stable.lastStableOffset <= offset && offset < stable.highWatermark
   const fetched = isInOpenTransaction ? yield* fetchOnce(connection, { ...request, isolationLevel: 0 }) : stable
   const found = { offset, timestamp: undefined as number | undefined, isInOpenTransaction }
@@ -148,15 +180,15 @@ export class LagTimes {
   measure(
     client: KafkaClient,
     places: ReadonlyArray<LagPlace>,
-    { readsPerLeader, timeoutMs }: LagLimits
+    limits: LagLimits
   ): Effect.Effect<ReadonlyMap<LagPlace, number>> {
     return Effect.gen({ self: this }, function* () {
       const pairs: Array<ReadonlyArray<Reading>> = []
       yield* Effect.forEach(
         yield* inSlices(grouping(places, ({ leader }) => leader.nodeId)),
         ([node, led]) =>
-          this.#askLeader(client, led, pairs, readsPerLeader).pipe(
-            Effect.timeout(timeoutMs),
+          this.#askLeader(client, led, pairs, limits).pipe(
+            Effect.timeout(limits.timeoutMs),
             Effect.scoped,
             Effect.catch((error) => Effect.logDebug(`Cannot measure the lag on node ${node}.`, error))
           ),
@@ -194,7 +226,7 @@ export class LagTimes {
     client: KafkaClient,
     places: ReadonlyArray<LagPlace>,
     results: Array<ReadonlyArray<Reading>>,
-    readsMax: number
+    { readsPerLeader, readsPerRequest = 1 }: LagLimits
   ): Effect.Effect<void, ClientError, Scope.Scope> {
     return Effect.gen({ self: this }, function* () {
       // On a shared connection, a slow or throttled read would delay the client's other calls.
@@ -214,25 +246,42 @@ export class LagTimes {
         }
       })
       const atMs = yield* Clock.currentTimeMillis
-      let reads = 0
-      for (const reading of inTurns(pairs, atMs)) {
-        if (reads >= readsMax) return
-        yield* pace
-        const { place, search: known, end } = reading
+      const turns = inTurns(pairs, atMs)
+      for (let left = readsPerLeader; left > 0;) {
+        const page = takeFrom(turns, Math.min(readsPerRequest, left))
+        if (page.length === 0) return
         // A read that fails or hangs has had its turn too.
-        this.#remember(reading, { ...known, atMs })
-        // The first batch usually has the record, and is returned whole.
-        for (let { offset } = known, maxBytes = 1; offset < end && reads < readsMax; maxBytes = READ_BYTES) {
-          const read = yield* Effect.catch(readOnce(yield* connect, place, offset, maxBytes), (error) =>
-            Effect.as(Effect.logDebug("Cannot read a group's first unread record.", error), undefined)
-          )
-          reads += read?.reads ?? 1
-          if (read === undefined) break
-          this.#remember(reading, { ...known, ...read.found, atMs })
-          if (read.found.timestamp !== undefined || read.found.offset === offset) break
-          offset = read.found.offset
-        }
+        for (const reading of page) this.#remember(reading, { ...reading.search, atMs })
+        const shared = yield* fetchShared(yield* connect, page)
+        for (const reading of page) left -= yield* this.#search(yield* connect, reading, shared.get(reading), left)
       }
+    })
+  }
+
+  /** Continues one search. Returns the number of reads that it has used. */
+  #search(
+    connection: Connection,
+    reading: Reading,
+    first: Fetched | undefined,
+    readsMax: number
+  ): Effect.Effect<number> {
+    return Effect.gen({ self: this }, function* () {
+      yield* pace
+      const { place, search: known, end } = reading
+      // The first batch usually has the record, and is returned whole.
+      let next = { offset: known.offset, maxBytes: 1, shared: first }
+      let reads = 0
+      while (next.offset < end && reads < readsMax) {
+        const read = yield* Effect.catch(readOnce(connection, place, next), (error) =>
+          Effect.as(Effect.logDebug("Cannot read a group's first unread record.", error), undefined)
+        )
+        reads += read?.reads ?? 1
+        if (read === undefined) break
+        this.#remember(reading, { ...known, ...read.found })
+        if (read.found.timestamp !== undefined || read.found.offset === next.offset) break
+        next = { offset: read.found.offset, maxBytes: READ_BYTES, shared: undefined }
+      }
+      return reads
     })
   }
 }

@@ -1,30 +1,33 @@
 /** Finds the offset after a number of records. Markers, aborted records and gaps have offsets too, but do not count. */
 import * as Effect from "effect/Effect"
 import type { TopicPartition } from "../admin/GroupAdmin.ts"
-import { readOffsets, STABLE } from "../admin/LogOffsets.ts"
-import { ClientError } from "../connection/ClientError.ts"
+import { PAGED, readOffsets, STABLE } from "../admin/LogOffsets.ts"
+import { findTopics } from "../admin/TopicAdmin.ts"
+import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { pageOf } from "./Page.ts"
-import { readNext } from "./RangeReader.ts"
+import { visitPages } from "./RangePages.ts"
 
-const PAGE_BYTES = 1024 * 1024
-
-/** Stops early at the end of the log, or at an open transaction. */
+/** Returns a result for each start, in order. It stops early at the end of a log, or at an open transaction. */
 export const skipRecords = Effect.fnUntraced(function* (
   client: KafkaClient,
-  { topic, partition }: TopicPartition,
-  from: number,
+  starts: ReadonlyArray<TopicPartition & { readonly from: number }>,
   count: number
-): Effect.fn.Return<{ readonly to: number; readonly skipped: number }, ClientError> {
-  const { end } = (yield* readOffsets(client, [{ topic, partition }], { end: STABLE }))[0]!
-  const { topicId } = yield* client.placement(topic)
-  let [to, skipped] = [from, 0]
-  for (let next = from; skipped < count && next < end;) {
-    const range = { topic, topicId, partition, from: next, end }
-    const page = pageOf(yield* readNext(client, range, { maxBytes: PAGE_BYTES, skipsGap: true }), range, PAGE_BYTES)
-    if (page instanceof ClientError) return yield* page
-    for (const { offset } of page.records.slice(0, count - skipped)) [to, skipped] = [offset + 1, skipped + 1]
-    next = page.end
-  }
-  return { to, skipped }
+): Effect.fn.Return<ReadonlyArray<{ readonly to: number; readonly skipped: number }>, ClientError> {
+  const topics = yield* findTopics(
+    client,
+    starts.map(({ topic }) => topic)
+  )
+  const logs = yield* readOffsets(client, starts, { end: STABLE }, PAGED)
+  const ranges = starts.map((start, at) => ({
+    ...start,
+    topicId: topics.get(start.topic)!.topicId,
+    end: logs[at]!.end,
+    found: { to: start.from, skipped: 0 }
+  }))
+  yield* visitPages(client, ranges, ({ records }, { found }) => {
+    for (const { offset } of records.slice(0, count - found.skipped))
+      [found.to, found.skipped] = [offset + 1, found.skipped + 1]
+    return found.skipped < count ? "more" : "done"
+  })
+  return ranges.map(({ found }) => found)
 })

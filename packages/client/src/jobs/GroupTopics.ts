@@ -18,8 +18,9 @@ import { ifPermitted } from "../admin/Permitted.ts"
 import { shareOffsets } from "../admin/ShareGroupAdmin.ts"
 import { ClientError, clientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { visitPages } from "../consume/RangePages.ts"
 import { CLOCK_PARTITION, deadLetterTopicOf, retryTopicOf, waitTopicOf } from "./JobTopics.ts"
-import { type Range, rangesOf, readPage } from "./Pages.ts"
+import { type Range, rangesOf } from "./Pages.ts"
 import { topicExists } from "./TopicSetup.ts"
 
 const COUNTED_BYTES_MAX = 16 * 1024 * 1024
@@ -107,25 +108,20 @@ export interface Waiting {
  */
 const countJobs = Effect.fnUntraced(function* (
   client: KafkaClient,
-  ranges: ReadonlyArray<Range>
+  topic: string,
+  ranges: ReadonlyArray<Required<Range>>
 ): Effect.fn.Return<number, ClientError> {
-  let count = 0
-  let bytes = 0
-  for (const range of ranges) {
-    let { from } = range
-    while (from < range.end && bytes < COUNTED_BYTES_MAX) {
-      const page = yield* ifPermitted(
-        client,
-        onTopic("READ", range.topic),
-        readPage(client, { ...range, from }),
-        undefined
-      )
-      bytes += page?.bytes ?? COUNTED_BYTES_MAX
-      count += page?.records.length ?? 0
-      from = page?.end ?? from
-    }
-    count += Math.max(0, range.end - from)
-  }
+  let count = ranges.reduce((sum, { from, end }) => sum + Math.max(0, end - from), 0)
+  const counting = visitPages(
+    client,
+    ranges,
+    ({ records, end }, { from }) => {
+      count -= end - from - records.length
+      return "more"
+    },
+    COUNTED_BYTES_MAX
+  )
+  if (count > 0) yield* ifPermitted(client, onTopic("READ", topic), counting, false)
   return count
 })
 
@@ -160,7 +156,7 @@ export const waitingIn = Effect.fnUntraced(function* (
   for (let looks = 1; look.isMoving && looks < LOOKS_MAX; looks++)
     look = yield* Effect.delay(lookAtWaiting(client, topic), LOOK_PAUSE_MS)
   const { clock, jobs, undecided } = look
-  return { clock, jobs, count: undecided + (yield* countJobs(client, jobs)), undecided }
+  return { clock, jobs, count: undecided + (yield* countJobs(client, topic, jobs)), undecided }
 })
 
 /** Counts the jobs that wait for these job topics or retry topics. A count is optional, so it logs no denial. */

@@ -3,13 +3,12 @@
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
 import { END, readOffsets, START } from "../admin/LogOffsets.ts"
-import { ClientError } from "../connection/ClientError.ts"
+import { forEachMerged } from "../admin/MergedRequests.ts"
+import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { type Page, pageOf } from "../consume/Page.ts"
-import { readNext } from "../consume/RangeReader.ts"
+import type { Page } from "../consume/Page.ts"
+import { firstPage, visitPages } from "../consume/RangePages.ts"
 
-const FETCH = { maxBytes: 256 * 1024, skipsGap: true }
-const PAGE_BYTES = 1024 * 1024
 const READ_COMMITTED = 1
 
 /** The offsets from `from` up to `end` (exclusive). */
@@ -22,12 +21,18 @@ export interface Range {
   readonly end: number
 }
 
+const idOf = (client: KafkaClient, topic: string): Effect.Effect<string, ClientError> =>
+  Effect.map(
+    client.retry(() => client.placement(topic, true)),
+    ({ topicId }) => topicId
+  )
+
 /** Returns each partition's offsets. All starts are read before any end, so a job that moves is in at least one range. */
 export const rangesOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   topic: string,
   isolationLevel: number = READ_COMMITTED
-): Effect.fn.Return<Array<Range>, ClientError> {
+): Effect.fn.Return<Array<Required<Range>>, ClientError> {
   const { topicId, partitions } = yield* client.retry(() => client.placement(topic, true))
   const places = partitions.map((_, partition) => ({ topic, partition }))
   const logs = yield* readOffsets(client, places, { from: START, end: { ...END, isolationLevel } })
@@ -39,9 +44,7 @@ export const readPage = Effect.fnUntraced(function* (
   client: KafkaClient,
   range: Range
 ): Effect.fn.Return<Page, ClientError> {
-  const topicId = range.topicId ?? (yield* client.retry(() => client.placement(range.topic, true))).topicId
-  const page = pageOf(yield* readNext(client, { ...range, topicId }, FETCH), range, PAGE_BYTES)
-  return page instanceof ClientError ? yield* page : page
+  return yield* firstPage(client, { ...range, topicId: range.topicId ?? (yield* idOf(client, range.topic)) })
 })
 
 /** Visits the records of ranges, which share `bytesMax`. Returns whether that was enough for all of them. */
@@ -52,12 +55,15 @@ export const scan = Effect.fnUntraced(function* (
   bytesMax: number = Number.POSITIVE_INFINITY
 ): Effect.fn.Return<boolean, ClientError> {
   const unread = ranges.filter(({ from, end }) => from < end)
-  for (let bytes = 0; unread.length > 0 && bytes < bytesMax;) {
-    const range = unread.shift()!
-    const page = yield* readPage(client, range)
-    for (const record of page.records) visit(record, range)
-    bytes += page.bytes
-    if (page.end < range.end) unread.push({ ...range, from: page.end })
-  }
-  return unread.length === 0
+  const names = [...new Set(unread.flatMap(({ topic, topicId }) => (topicId === undefined ? topic : [])))]
+  const ids = new Map((yield* forEachMerged(names, (name) => idOf(client, name))).map((id, at) => [names[at]!, id]))
+  return yield* visitPages(
+    client,
+    unread.map((range) => ({ ...range, topicId: range.topicId ?? ids.get(range.topic)! })),
+    ({ records }, range) => {
+      for (const record of records) visit(record, range)
+      return "more"
+    },
+    bytesMax
+  )
 })

@@ -29,6 +29,6 @@ it.each([
   ["only the records before an open transaction", 0, 9, { to: STABLE, skipped: 5 }, 3],
   ["no record at an open transaction", STABLE, 1, { to: STABLE, skipped: 0 }, 0]
 ])("%s", (_, from, count, result, fetches) => {
-  const played = play(HANDLERS, (client) => skipRecords(client, { topic: "t", partition: 0 }, from, count))
-  expect([played.result, requestsOf(played, FetchApi).length]).toEqual([result, fetches])
+  const played = play(HANDLERS, (client) => skipRecords(client, [{ topic: "t", partition: 0, from }], count))
+  expect([played.result, requestsOf(played, FetchApi).length]).toEqual([[result], fetches])
 })

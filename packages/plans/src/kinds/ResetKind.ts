@@ -103,9 +103,9 @@ export const movesOf = Effect.fnUntraced(function* (
     ({ topic, partition, from = null, offset }): Move => ({ topic, partition, from, to: offset })
   )
   const skip = typeof to === "object" && "skip" in to ? to.skip : 0
-  const skipping = (move: Move) =>
-    Effect.map(skipRecords(client, move, move.to, skip), (found) => ({ ...move, ...found }))
-  return { ref, target, sourceFindings: source.findings, moves: skip ? yield* Effect.forEach(moves, skipping) : moves }
+  const starts = moves.map(({ topic, partition, to: from }) => ({ topic, partition, from }))
+  const skipped = skip ? yield* skipRecords(client, starts, skip) : []
+  return { ref, target, sourceFindings: source.findings, moves: moves.map((move, at) => ({ ...move, ...skipped[at] })) }
 })
 
 /** Only the offsets within the log have records to skip or repeat. Without `log`, their number is unknown. */

@@ -24,7 +24,7 @@ import { withClient } from "../../connect/WithClient.ts"
 import { numberColumns, renderTable } from "../../render/table.ts"
 
 const COUNT_MS_MAX = 5_000
-const LAG_LIMITS = { readsPerLeader: 10_000, timeoutMs: 5_000 }
+const LAG_LIMITS = { readsPerLeader: 10_000, readsPerRequest: 128, timeoutMs: 5_000 }
 
 type TimedPosition = Position & { readonly lagMs: number | null }
 

@@ -39,7 +39,7 @@ const UNKNOWN_OFFSET = -1
 const ROUND = { first: 20, groupsMax: 100, positions: 5_000 }
 /** The groups that a page reaches after this long get their lag, but no diagnosis. */
 const STATES_MS = 5_000
-const LAG_LIMITS = { readsPerLeader: 500, timeoutMs: 2_000 }
+const LAG_LIMITS = { readsPerLeader: 500, readsPerRequest: 128, timeoutMs: 2_000 }
 
 interface Sources {
   /** Kafka's protocol silently omits the offsets in hidden topics, so only the node can tell that a total lacks them. */
