@@ -1,4 +1,6 @@
 /** No command's number of requests grows with its partitions, groups or topics, as long as they fit into one page. */
+import { rmSync } from "node:fs"
+import { join } from "node:path"
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { Connection } from "@chronik-effect/client/connection/Connection.ts"
@@ -7,6 +9,7 @@ import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { afterAll, describe, expect, it, vi } from "vitest"
 import { fileWith } from "../../packages/plans/test/apply/Files.ts"
+import { temporaryDirectory } from "../support/BrokerProcess.ts"
 import { commandLine } from "../support/CommandLine.ts"
 
 const [SMALL, LARGE] = [3, 30]
@@ -27,6 +30,10 @@ const AUTHORIZER = {
 /** The test kit's log lacks the private calls, and those of the node's own client. */
 const sent = vi.spyOn(Connection.prototype as unknown as { send(api: { name: string }): unknown }, "send")
 afterAll(() => sent.mockRestore())
+
+const folder = temporaryDirectory()
+afterAll(() => rmSync(folder, { recursive: true }))
+let sites = 0
 
 /** Has `size` topics, partitions of "wide", consumer groups, share groups and ACLs. The group "all" reads every topic. */
 async function startSite(size: number, config: Readonly<Record<string, string>>) {
@@ -58,7 +65,15 @@ async function startSite(size: number, config: Readonly<Record<string, string>>)
     fileWith(
       `topics:\n  wide: {}\n${topics.map((topic, at) => `  ${topic}: { configs: { ${configsOf(at)} } }\n`).join("")}`
     )
-  return { broker, admin, run, file, topics: topics.join(" "), fresh: named("new").join(" ") }
+  return {
+    broker,
+    admin,
+    run,
+    backup: join(folder, String(sites++)),
+    file,
+    topics: topics.join(" "),
+    fresh: named("new").join(" ")
+  }
 }
 
 type Site = Awaited<ReturnType<typeof startSite>>
@@ -92,6 +107,13 @@ const ACTIONS: ReadonlyArray<readonly [name: string, action: Action, extraMax?: 
   ["topic describe of a wide topic", () => "topic describe wide"],
   ["topic describe of many", ({ topics }) => `topic describe ${topics}`, SPLIT_MAX],
   ["group reset", () => "group reset all --to-earliest --execute --yes"],
+  ["group describe with lag times", () => "group describe all"],
+  ["admin.group with lag times", ({ admin }) => admin.group({ group: "all" })],
+  ["group jobs", () => "group jobs workers-0 --dead-letter wide"],
+  ["group reset --skip", () => "group reset all --skip 1 --execute --yes"],
+  ["a plan that reads records", () => "topic alter wide --config cleanup.policy=compact --dry-run"],
+  ["backup", ({ backup }) => `backup ${backup}`, SPLIT_MAX],
+  ["restore into the backup's source", ({ backup }) => `restore ${backup}`, SPLIT_MAX],
   ["group reset to a time", () => "group reset all --to-datetime 2020-01-01T00:00:00Z --execute --yes"],
   ["group reset to a copy", () => "group reset copy --copy-from all --execute --yes"],
   ["group delete", () => "group delete copy --yes"],
@@ -123,3 +145,29 @@ describe.each([
     expect(totalOf(many), JSON.stringify({ few, many })).toBeLessThanOrEqual(totalOf(few) + one.extraMax)
   })
 })
+
+it("restore sends only its commits per group", async () => {
+  const restore = async (size: number) => {
+    const site = await startSite(size, {})
+    await using source = site.broker
+    await using target = await startBroker()
+    expect(await site.run(`backup ${site.backup}`)).toMatchObject({ code: 0 })
+    // The first use of a group makes the broker create its internal topics.
+    await target.produce("warm", { value: "v" })
+    for (const line of ["group reset warm", "group reset warm-share --share"]) {
+      const words = `${line} --topic warm --to-earliest --execute --yes`.split(" ")
+      expect(await commandLine(...words, "-b", target.bootstrap)).toMatchObject({ code: 0 })
+    }
+    const counts = await requestsOf(site, async () => {
+      expect(await commandLine("restore", site.backup, "-b", target.bootstrap)).toMatchObject({ code: 0 })
+    })
+    for (const topic of ["wide", "topic-2"])
+      expect(await target.topic(topic).records()).toHaveLength((await source.topic(topic).records()).length)
+    const { OffsetCommit, AlterShareGroupOffsets, ...shared } = counts
+    expect([OffsetCommit, AlterShareGroupOffsets]).toEqual([size + 1, size])
+    // Each commit looks up its coordinator.
+    return { ...shared, FindCoordinator: counts.FindCoordinator! - (2 * size + 1) }
+  }
+  const [few, many] = [await restore(SMALL), await restore(LARGE)]
+  expect(totalOf(many), JSON.stringify({ few, many })).toBeLessThanOrEqual(totalOf(few) + SPLIT_MAX)
+}, 60_000)

@@ -30,7 +30,7 @@ import { beginImports, closeTopic, importObstacle } from "./ClosedTopics.ts"
 import { checkRoom, checkTopicAccess } from "./ClusterChecks.ts"
 import type { Progress } from "./Progress.ts"
 import { warnOfOmittedJobs } from "./QueueTopics.ts"
-import { planGroups, type SavedGroups } from "./Restore.ts"
+import { planGroups, type SavedGroups } from "./RestoreGroups.ts"
 import {
   checkSource,
   destinationOf,

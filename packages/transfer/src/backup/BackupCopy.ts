@@ -35,6 +35,8 @@ const PAGE_PARTITIONS_MIN = 16
 const PAGE_OFFSETS = 100_000
 /** The file of a partition with fewer offsets is cheap to open again. */
 const SMALL_OFFSETS = 10_000
+/** A resumed file with fewer bytes is read twice, so that its partition can share its fetches. */
+const SMALL_BYTES = 64 * 1024
 
 export const isCompacted = ({ inherited, configs }: SavedTopic): boolean =>
   hasPolicy({ ...inherited, ...configs }, "compact")
@@ -58,6 +60,7 @@ interface Run {
 }
 
 const offsetsIn = ({ range }: Task): number => range.endOffset - range.startOffset
+const isSmall = (task: Task): boolean => offsetsIn(task) < SMALL_OFFSETS
 
 /** Copies the records that `plan` lists into the partition files, and returns the manifest of the complete backup. */
 export const copyTopics = Effect.fnUntraced(function* (
@@ -113,27 +116,33 @@ const copyPage = Effect.fnUntraced(function* (
   const copy = (task: Task, options: CopyOptions) =>
     Effect.map(copyPartition(run, task, options), (copied) => saved.set(task, copied))
   const feeds = page.map((task) => feedOf(run, task, task.range.startOffset, task.range.endOffset))
-  const isSmall = (task: Task): boolean => offsetsIn(task) < SMALL_OFFSETS
   yield* Effect.forEach(
     page,
     (task, at) => copy(task, { feed: feeds[at], catchUps: task.catchesUp && !isSmall(task) ? CATCH_UPS_MAX : 0 }),
     { concurrency: CONCURRENCY, discard: true }
   )
-  // The small partitions share their first lookup, which most often shows that they have not grown.
-  const small = page.filter((task) => task.catchesUp && isSmall(task))
-  const logs = yield* readOffsets(
-    run.client,
-    small.map(({ source }) => source),
-    { end: STABLE }
-  )
-  yield* Effect.forEach(
+  // The small partitions continue together. Returns those that had more to copy.
+  const extendAll = (tasks: ReadonlyArray<Task>, ends: ReadonlyArray<number>) => {
+    const behind = tasks.flatMap((task, at) => {
+      const [earlier, end] = [saved.get(task)!, ends[at]!]
+      const feed = feedOf(run, task, earlier.endOffset, end)
+      return feed === undefined ? [] : { task, options: { feed, earlier, end, catchUps: 0 } }
+    })
+    return Effect.forEach(behind, ({ task, options }) => Effect.as(copy(task, options), task), {
+      concurrency: CONCURRENCY
+    })
+  }
+  const small = page.filter(isSmall)
+  yield* extendAll(
     small,
-    (task, at) => {
-      const [earlier, { end }] = [saved.get(task)!, logs[at]!]
-      return end > earlier.endOffset ? copy(task, { earlier, end, catchUps: CATCH_UPS_MAX - 1 }) : Effect.void
-    },
-    { concurrency: CONCURRENCY, discard: true }
+    small.map(({ range }) => range.endOffset)
   )
+  let growing: ReadonlyArray<Task> = small.filter(({ catchesUp }) => catchesUp)
+  for (let round = 0; round < CATCH_UPS_MAX && growing.length > 0; round++) {
+    const sources = growing.map(({ source }) => source)
+    const ends = (yield* readOffsets(run.client, sources, { end: STABLE })).map(({ end }) => end)
+    growing = yield* extendAll(growing, ends)
+  }
   return saved
 })
 
@@ -159,7 +168,7 @@ const jobsMissed = (topic: string): ClientError =>
   )
 
 interface CopyOptions {
-  /** The feed of the planned range. */
+  /** It starts where this run has got to. An earlier run may have got further. */
   readonly feed?: Feed | undefined
   /** What this run has copied already, and up to where it continues. */
   readonly earlier?: SavedPartition
@@ -188,10 +197,12 @@ const copyPartition = Effect.fnUntraced(function* (run: Run, task: Task, options
   file.truncate()
   if (earlier !== undefined && file.sha256 !== earlier.sha256)
     throw damaged(file.path, "has changed since this backup wrote it")
-  const isResumed = offset > startOffset
+  const isResumed = offset > (earlier?.endOffset ?? startOffset)
   if (isResumed) options.feed?.close()
   const copy = { run, task, file }
-  let copied = yield* extend(copy, { startOffset, endOffset: offset }, end, isResumed ? undefined : options.feed)
+  let copied: SavedPartition = { startOffset, endOffset: offset }
+  const continuesWithPage = isResumed && earlier === undefined && isSmall(task) && file.position < SMALL_BYTES
+  if (!continuesWithPage) copied = yield* extend(copy, copied, end, isResumed ? undefined : options.feed)
   for (let round = 0; round < catchUps; round++) {
     const [log] = yield* readOffsets(client, [source], { end: STABLE })
     if (log!.end <= copied.endOffset) break

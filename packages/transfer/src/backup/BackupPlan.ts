@@ -2,13 +2,17 @@
 
 import { coordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import { listUndamagedGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { resolveGroup, storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
-import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
+import { offsetsOfGroups } from "@chronik-effect/client/admin/GroupReader.ts"
+import { askAboutGroups } from "@chronik-effect/client/admin/GroupRouting.ts"
+import { forEachMerged } from "@chronik-effect/client/admin/MergedRequests.ts"
+import { isForbidden } from "@chronik-effect/client/admin/Permitted.ts"
 import { replicationFactors } from "@chronik-effect/client/admin/ReplicationFactors.ts"
+import { lookUpShareGroups } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { seesWhole } from "@chronik-effect/client/admin/Visibility.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { isError } from "@chronik-effect/client/connection/Leaders.ts"
 import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { isUnsetDefault, LOCAL_RETENTION } from "@chronik-effect/core/config/RestoredTier.ts"
@@ -34,7 +38,6 @@ import { configsOfTopics } from "./TopicConfigs.ts"
 /** Kafka's `ConfigSource` of a config that is set on the topic. */
 export const SET_ON_TOPIC = 1
 const INHERITED = ["cleanup.policy", "retention.ms", "retention.bytes", "message.timestamp.type", ...LOCAL_RETENTION]
-const AT_A_TIME = { concurrency: 16 } as const
 
 type Failure = ClientError | TransferError
 type SavedGroups = Pick<Manifest, "offsets" | "shareGroups">
@@ -160,7 +163,7 @@ const withQueues = Effect.fnUntraced(function* (
     const offsets = stored?.offsets.filter(({ topic }) => names.has(topic)) ?? []
     const readers = new Set(offsets.map(({ group }) => group))
     const shareIds = stored?.shareIds.filter((group) => isFull || readers.has(group))
-    const shareGroups = shareIds && (yield* Effect.forEach(shareIds, (id) => saveShareGroup(client, id), AT_A_TIME))
+    const shareGroups = shareIds && (yield* forEachMerged(shareIds, (id) => saveShareGroup(client, id)))
     const groups = { offsets, ...(shareGroups && { shareGroups }) }
     const omitted = omittedCompanions(visible, names, groups)
     if (omitted.length === 0) return { names, groups }
@@ -174,28 +177,28 @@ const readGroups = Effect.fnUntraced(function* (
 ): Effect.fn.Return<StoredGroups, Failure> {
   // Apache Kafka lists denied groups too. The backup may skip one only if `warnOfHidden` says so.
   const isWhole = yield* seesWhole(client, "groups")
-  const unlessDenied = <A, B>(call: Effect.Effect<A, ClientError>, fallback: B): Effect.Effect<A | B, ClientError> =>
-    isWhole ? call : ifAllowed(call, fallback)
+  const unlessDenied = <A>(result: A | ClientError): Effect.Effect<A | undefined, ClientError> => {
+    if (!isError(result)) return Effect.succeed(result)
+    return !isWhole && isForbidden(result) ? Effect.undefined : Effect.fail(result)
+  }
   const { groups: listed, parts } = yield* listUndamagedGroups(client, { onlyDescribable: true })
   const groups = new Map(listed.map(({ groupId, groupType }) => [groupId, groupType === "share"]))
   const [doubt] = yield* coordinatorFindings(client, "groups", { parts })
   if (doubt !== undefined) return yield* new TransferError({ _tag: "groups-unlisted", detail: doubt.message })
-  for (const [group, isShare] of groups) {
-    if (!isShare) continue
-    const found = yield* unlessDenied(resolveGroup(client, group, false), undefined)
-    if (found?.isShare) continue
-    if (found) warnOf(progress, { _tag: "share-group-missing", group })
+  const shareIds = (): Array<string> => [...groups].flatMap(([group, isShare]) => (isShare ? group : []))
+  for (const [group, result] of yield* askAboutGroups(client, shareIds(), lookUpShareGroups)) {
+    const found = yield* unlessDenied(result)
+    if (typeof found === "object") continue
+    if (found !== undefined) warnOf(progress, { _tag: "share-group-missing", group })
     groups.delete(group)
   }
-  const byGroup = yield* Effect.forEach(
-    groups,
-    ([group, isShare]) =>
-      Effect.map(unlessDenied(storedOffsets(client, { groupId: group, isShare }), []), (all) =>
-        all.map(({ topic, partition, offset, metadata = "" }) => ({ group, topic, partition, offset, metadata }))
-      ),
-    AT_A_TIME
+  const refs = Array.from(groups, ([groupId, isShare]) => ({ groupId, isShare }))
+  const byGroup = yield* Effect.forEach(yield* offsetsOfGroups(client, refs), ([group, result]) =>
+    Effect.map(unlessDenied(result), (all = []) =>
+      all.map(({ topic, partition, offset, metadata = "" }) => ({ group, topic, partition, offset, metadata }))
+    )
   )
-  return { offsets: byGroup.flat(), shareIds: [...groups].flatMap(([group, isShare]) => (isShare ? group : [])) }
+  return { offsets: byGroup.flat(), shareIds: shareIds() }
 })
 
 type DescribedTopic = Omit<SavedTopic, "partitions"> & { readonly partitions: ReadonlyArray<ProduceTarget> }

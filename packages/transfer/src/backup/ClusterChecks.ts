@@ -1,13 +1,15 @@
 /** Asks a cluster about the permissions and the space that the later steps of a restore need. It changes nothing. */
 
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
+import { askAboutGroups, type ByGroup, resultOf, rowsOf } from "@chronik-effect/client/admin/GroupRouting.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { isBehind } from "@chronik-effect/client/health/ArchiveHealth.ts"
 import { archiveStatus } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { toAny, toGroup } from "@chronik-effect/core/protocol/codec/Destination.ts"
+import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { cliNameOf, Operation } from "@chronik-effect/core/security/Acl.ts"
@@ -55,16 +57,27 @@ export const checkTopicAccess = (
       }
   })
 
-/** Fails unless the user may commit offsets for the group. */
-export const checkGroupAccess = (client: KafkaClient, group: string): Check =>
-  client
-    .at(toGroup(group), (at) => {
-      const version = Math.min(Number(at.versionOf(DescribeGroupsApi)), GROUP_VERSIONS.last)
-      if (!(version >= GROUP_VERSIONS.first)) return Effect.succeed(-1)
-      const request = at.requestIn(DescribeGroupsApi, version, { groups: [group], includeAuthorizedOperations: true })
-      return Effect.map(request, ({ groups }) => groups[0]?.authorizedOperations ?? -1)
-    })
-    .pipe(Effect.flatMap((bits) => requireOperations("group", group, bits, [Operation.READ])))
+const groupOperationsAt = Effect.fnUntraced(function* (
+  connection: Connection,
+  ids: ReadonlyArray<string>
+): Effect.fn.Return<ByGroup<number>, ClientError> {
+  const version = Math.min(Number(connection.versionOf(DescribeGroupsApi)), GROUP_VERSIONS.last)
+  if (!(version >= GROUP_VERSIONS.first)) return new Map(ids.map((id) => [id, -1]))
+  const request = { groups: ids, includeAuthorizedOperations: true }
+  const { groups } = yield* connection.requestIn(DescribeGroupsApi, version, request)
+  const rowOf = rowsOf(ids, groups, ({ groupId }) => groupId)
+  return new Map(ids.map((id) => [id, rowOf(id)?.authorizedOperations ?? -1]))
+})
+
+/** The user must be allowed to commit offsets for the groups. */
+export const checkGroupAccess = (client: KafkaClient, groups: ReadonlyArray<string>, { obstacles }: Review): Check =>
+  Effect.gen(function* () {
+    const reported = yield* askAboutGroups(client, groups, groupOperationsAt)
+    for (const group of groups)
+      yield* obstacles.check(
+        Effect.flatMap(resultOf(group)(reported), (bits) => requireOperations("group", group, bits, [Operation.READ]))
+      )
+  })
 
 /** Returns undefined if the topics fit, or if a node does not report its space. */
 const shortageOf = (client: KafkaClient, topics: ReadonlyArray<TopicShape>) => {

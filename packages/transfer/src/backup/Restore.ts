@@ -3,40 +3,33 @@
  * resumes an interrupted restore.
  */
 
-import { describeGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import {
-  type GroupRef,
-  resolveGroup,
-  storedOffsets,
-  storeOffsets
-} from "@chronik-effect/client/admin/GroupPositions.ts"
-import { PAGED, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { forEachMerged } from "@chronik-effect/client/admin/MergedRequests.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import { Obstacles } from "../errors/Obstacles.ts"
-import { TransferError } from "../errors/TransferError.ts"
-import { warnOf } from "../import/CopyReason.ts"
+import type { TransferError } from "../errors/TransferError.ts"
 import { importMarks } from "../import/ImportState.ts"
 import type { CheckedRestore } from "../import/Outline.ts"
-import { checkGroupAccess, checkRoom, checkTopicAccess } from "./ClusterChecks.ts"
-import type { SavedOffset, SavedShareGroup } from "./Manifest.ts"
+import { checkRoom, checkTopicAccess } from "./ClusterChecks.ts"
+import { checkExistingTopics } from "./ExistingTopics.ts"
+import type { SavedShareGroup } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
+import { planGroups } from "./RestoreGroups.ts"
 import {
   destinationOf,
   isBegun,
   markedTopic,
   outlineTopic,
-  planTopic,
+  planConfigs,
   type RestoreOptions,
   type Review,
   type TopicPlan
 } from "./RestorePlan.ts"
-import { type PlannedGroups, performSteps } from "./RestoreSteps.ts"
+import { performSteps } from "./RestoreSteps.ts"
 import { chooseClosed, finishTopics, prepareTopic, withTemporaryConfigs, writeTopics } from "./RestoreTopics.ts"
-import { restoreShareConfigs } from "./ShareGroupConfigs.ts"
+import { reviewEach } from "./ReviewEach.ts"
 import type { VerifiedTopic } from "./Verify.ts"
 
 export interface Restored {
@@ -85,7 +78,7 @@ export const checkBackupRestore = Effect.fnUntraced(function* (
   yield* obstacles.requireNone
   const alreadyRestored = plans.flatMap(({ restored }) => restored).reduce((sum, count) => sum + count, 0)
   const run = Effect.gen(function* () {
-    const unfinished = yield* Effect.forEach(pending, (plan) =>
+    const unfinished = yield* forEachMerged(pending, (plan) =>
       closed.has(plan.name) ? Effect.succeed(plan) : withTemporaryConfigs(client, plan)
     )
     const filling = { plans, unfinished, groups, canOffload, progress }
@@ -112,101 +105,11 @@ const planTopics = Effect.fnUntraced(function* (
   )
   const marked = names.map((name, at) => markedTopic(topics[at]!, name, existing.get(name), sources.get(name)))
   const isContinued = open.length > 0 || marked.some(isBegun)
-  return yield* Effect.forEach(marked, (topic) => planTopic(client, topic, isContinued, review))
-})
-
-export interface SavedGroups {
-  /** These have the topics' new names. */
-  readonly offsets: ReadonlyArray<SavedOffset>
-  readonly shareGroups: ReadonlyArray<SavedShareGroup>
-}
-
-/** Checks the groups, and changes nothing. */
-export const planGroups = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  { offsets, shareGroups }: SavedGroups,
-  finished: ReadonlySet<string>,
-  review: Review
-): Effect.fn.Return<PlannedGroups, ClientError | TransferError> {
-  const { options, progress, obstacles } = review
-  const byGroup = Map.groupBy(offsets, ({ group }) => group)
-  const shareIds = new Set(shareGroups.map(({ group }) => group))
-  const refOf = (groupId: string): GroupRef => ({ groupId, isShare: shareIds.has(groupId) })
-  const commits = yield* Effect.forEach(byGroup, ([group, saved]) =>
-    obstacles.check(planGroup(client, refOf(group), saved, finished, review))
-  )
-  const groups = commits.flatMap((commit) => (commit?.length ? [commit] : []))
-  for (const commit of groups) yield* obstacles.check(checkGroupAccess(client, commit[0]!.group))
-  const commit = Effect.forEach(groups, (saved) => {
-    const { group } = saved[0]!
-    return Effect.mapError(storeOffsets(client, refOf(group), saved), (error) =>
-      error.code === ErrorCode.UNKNOWN_MEMBER_ID || error.code === ErrorCode.NON_EMPTY_GROUP
-        ? new TransferError({ _tag: "group-in-use", group })
-        : error
-    )
+  const earlier = yield* checkExistingTopics(client, marked, isContinued, review)
+  return yield* reviewEach(marked, review, (topic, own): Effect.Effect<TopicPlan, ClientError | TransferError> => {
+    const found = earlier.get(topic) ?? { state: "absent" as const, restored: topic.partitions.map(() => 0) }
+    if (found.state === "restored") return Effect.succeed({ ...topic, ...found })
+    const planned = own.obstacles.check(planConfigs(client, topic, topic.existing, own))
+    return Effect.map(planned, (plan = topic) => ({ ...plan, ...found }))
   })
-  const configure = Effect.gen(function* () {
-    const isFull = options.withGroups && options.topics.size === 0
-    for (const saved of shareGroups) {
-      if (isFull || byGroup.has(saved.group)) yield* restoreShareConfigs(client, saved, options.topics, progress)
-    }
-  })
-  return { count: groups.length, topics: new Set(groups.flat().map(({ topic }) => topic)), commit, configure }
-})
-
-/** After a restore without the groups, retention has not kept their records. */
-const warnOfDeleted = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  offsets: ReadonlyArray<SavedOffset>,
-  progress: Progress
-): Effect.fn.Return<void, ClientError> {
-  const warned = new Set<string>()
-  const logs = yield* readOffsets(client, offsets, { start: START }, PAGED)
-  for (const [at, { group, topic, offset }] of offsets.entries()) {
-    if (warned.has(topic) || offset >= logs[at]!.start) continue
-    warned.add(topic)
-    warnOf(progress, { _tag: "group-records-deleted", group, topic })
-  }
-})
-
-/**
- * Returns the offsets to commit. A group keeps its current offsets for the topics that an earlier run has finished
- * or begun to import (`finished`), because repeating a restore must not rewind consumers.
- */
-const planGroup = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  ref: GroupRef,
-  saved: ReadonlyArray<SavedOffset>,
-  finished: ReadonlySet<string>,
-  { progress, obstacles }: Review
-): Effect.fn.Return<ReadonlyArray<SavedOffset>, ClientError | TransferError> {
-  const group = ref.groupId
-  const found = yield* Effect.mapError(resolveGroup(client, group, ref.isShare), (error) =>
-    error.kind === "unsupported"
-      ? new TransferError({ _tag: "group-unsupported", group, detail: error.message })
-      : error
-  )
-  if (found.isShare !== ref.isShare) return yield* new TransferError({ _tag: "group-type-differs", group })
-  const ifUnknown = <A>(call: Effect.Effect<A, ClientError>, fallback: A) =>
-    Effect.catch(call, (error) => (error.code === ErrorCode.GROUP_ID_NOT_FOUND ? Effect.succeed(fallback) : error))
-  const committed = yield* ifUnknown(storedOffsets(client, ref), [])
-  const current = new Map(
-    committed.filter(({ topic }) => finished.has(topic)).map((one) => [`${one.topic}/${one.partition}`, one.offset])
-  )
-  if (saved.some(({ topic, partition, offset }) => (current.get(`${topic}/${partition}`) ?? offset) !== offset)) {
-    warnOf(progress, { _tag: "group-offsets-kept", group })
-  }
-  const missing = saved.filter(({ topic, partition }) => !current.has(`${topic}/${partition}`))
-  if (missing.length === 0) return missing
-  yield* warnOfDeleted(
-    client,
-    missing.filter(({ topic }) => finished.has(topic)),
-    progress
-  )
-  const members = yield* ifUnknown(
-    Effect.map(describeGroup(client, group), ({ members }) => members.length),
-    0
-  )
-  if (members > 0) obstacles.add(new TransferError({ _tag: "group-in-use", group }))
-  return missing
 })

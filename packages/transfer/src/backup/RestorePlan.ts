@@ -1,12 +1,8 @@
-/**
- * Checks that a topic can be restored, and determines how far an earlier restore got. It changes nothing in the
- * cluster.
- */
+/** Checks that a topic can be restored, and decides its configs. It changes nothing in the cluster. */
 
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import { fencedNodes } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { defaultFactorOf } from "@chronik-effect/client/admin/ClusterGrowth.ts"
-import { END, PAGED, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -22,22 +18,18 @@ import {
   UNFINISHED
 } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { timeText } from "../archive/Points.ts"
 import type { Obstacles } from "../errors/Obstacles.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { warnOf } from "../import/CopyReason.ts"
-import { isOpenRestore } from "../import/ImportState.ts"
 import type { TopicOutline } from "../import/Outline.ts"
 import { backupSourceOf, pointOfSource, preparing } from "../import/RestoreSource.ts"
 import type { Configs } from "../import/TopicRequests.ts"
 import { SET_ON_TOPIC } from "./BackupPlan.ts"
-import { CONCURRENCY } from "./FetchBatches.ts"
 import { hasPolicy, type SavedTopic, sha256Of } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
-import { countEqual } from "./RestoreRecords.ts"
 import { checkSizes } from "./SizeWarning.ts"
 import type { VerifiedTopic } from "./Verify.ts"
 
@@ -129,21 +121,6 @@ export const markedTopic = (
   const source = backupSourceOf(sha256Of([saved.topicId, saved.partitions.map(({ sha256 }) => sha256)]))
   return { ...saved, name, savedName: saved.name, source, existing, current }
 }
-
-/** `isContinued` says that an earlier run has left some topic of this restore unfinished. */
-export const planTopic = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  topic: VerifiedTopic & Marked,
-  isContinued: boolean,
-  review: Review
-): Effect.fn.Return<TopicPlan, ClientError | TransferError> {
-  const { progress, obstacles } = review
-  const { existing } = topic
-  const earlier = existing && (yield* obstacles.check(checkExistingTopic(client, topic, isContinued, progress)))
-  const found = earlier ?? { state: "absent" as const, restored: topic.partitions.map(() => 0) }
-  if (found.state === "restored") return { ...topic, ...found }
-  return { ...((yield* obstacles.check(planConfigs(client, topic, existing, review))) ?? topic), ...found }
-})
 
 /** What the rules for a topic's configs need to know, from a backup or an archive. */
 export interface TopicShape extends Pick<SavedTopic, "name" | "replicationFactor" | "configs" | "inherited"> {
@@ -314,51 +291,3 @@ export const topicConflict = (savedName: string, topic: string, detail: string):
 
 export const hasHeldRecords = ({ savedName, name }: Marked): TransferError =>
   topicConflict(savedName, name, "has held records")
-
-/**
- * Fails unless the topic is empty, or holds exactly what an earlier restore of this backup has written. If this run
- * continues that restore, producers may since have added records to the topics that it has finished.
- */
-const checkExistingTopic = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  saved: VerifiedTopic & Marked,
-  isContinued: boolean,
-  progress: Progress
-): Effect.fn.Return<Pick<TopicPlan, "state" | "restored">, ClientError | TransferError> {
-  const { name: topic, savedName } = saved
-  const existing = saved.existing!
-  const conflict = (reason: string) => Effect.fail(topicConflict(savedName, topic, reason))
-  yield* checkSource(saved)
-  if (existing.partitions.length !== saved.partitions.length) {
-    return yield* conflict(`its partition count is ${existing.partitions.length}, not ${saved.partitions.length}`)
-  }
-  const each = <A, E>(call: (partition: number) => Effect.Effect<A, E>) =>
-    Effect.forEach(saved.partitions.keys(), call, { concurrency: CONCURRENCY })
-  const places = saved.partitions.map((_, partition) => ({ topic, partition }))
-  const ends = (yield* readOffsets(client, places, { end: END }, PAGED)).map(({ end }) => end)
-  if (saved.current !== undefined || ends.every((end) => end === 0)) return { state: "unfinished", restored: ends }
-  const isUnfinished = isOpenRestore(yield* Admin.topicConfigs(client, topic))
-  // An earlier run may also have appended the job queue's translated marks.
-  const mayHaveMore = topic.startsWith(REDRIVE_PREFIX) || (isContinued && !isUnfinished)
-  const restored = mayHaveMore
-    ? ends.map((end, partition) => Math.min(end, saved.partitions[partition]!.records))
-    : ends
-  const total = restored.reduce((sum, count) => sum + count, 0)
-  progress.start(`Comparing ${topic}`, total)
-  yield* each((partition) =>
-    Effect.gen(function* () {
-      const [expected, endOffset] = [saved.partitions[partition]!, restored[partition]!]
-      const differs = conflict(`partition ${partition} does not match the backup`)
-      if (isUnfinished ? endOffset > expected.records : endOffset !== expected.records) return yield* differs
-      // Retention can move the start while the other partitions are compared.
-      const { startOffset } = (yield* readOffsets(client, [{ topic, partition }], { startOffset: START }))[0]!
-      const target = { topic, topicId: existing.topicId, partition }
-      const equal = yield* countEqual(client, target, expected, { startOffset, endOffset }, progress)
-      // An unfinished restore must have every record below its end offset. After a finished restore, compaction and
-      // retention may have removed some.
-      if (equal === undefined || (isUnfinished ? equal < endOffset : equal === 0 && endOffset > 0))
-        return yield* differs
-    })
-  )
-  return { state: isUnfinished ? "unfinished" : "restored", restored }
-})

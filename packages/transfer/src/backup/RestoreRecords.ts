@@ -1,6 +1,5 @@
 /**
- * Writes the records of each partition so that record N of the backup gets offset N, and compares a partition with its
- * backup.
+ * Writes the records of each partition so that record N of the backup gets offset N.
  *
  * Because record N has offset N, the partition's end offset shows where to resume. However, a request from a killed
  * restore may still be appended after the next restore has read that offset. Every run therefore builds the same
@@ -8,22 +7,24 @@
  * its sequence number, so that the broker recognizes the duplicate.
  */
 
+import { forEachMerged } from "@chronik-effect/client/admin/MergedRequests.ts"
+import { MERGED_MAX } from "@chronik-effect/client/admin/MergeRules.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import { produceBatches } from "@chronik-effect/client/produce/ProduceRequests.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
+import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { TransferError } from "../errors/TransferError.ts"
 import { type ImportTarget, importBatches } from "../import/Importer.ts"
 import { type Pace, UNPACED } from "../import/Pacing.ts"
 import { openBatchFile, RecordCursor } from "./BatchFile.ts"
-import { CONCURRENCY, fetchBatches } from "./FetchBatches.ts"
+import { CONCURRENCY } from "./FetchBatches.ts"
 import { sha256Of } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 import type { VerifiedPartition } from "./Verify.ts"
@@ -31,10 +32,12 @@ import type { VerifiedPartition } from "./Verify.ts"
 /** The maximum batch size before compression. A larger record gets its own batch. */
 const BATCH_BYTES_MAX = 1_000_000
 const SEQUENCES = 2 ** 31
-/** The limits of the partitions that are produced together: their open files, and the bytes that they read at a time. */
+/** The limits of the partitions that are produced or compared together: their open files, and the bytes that they read at a time. */
 const PAGE_PARTITIONS_MAX = 128
 const PAGE_BYTES_MAX = 32 * 1024 * 1024
 const READ_BYTES_MAX = PAGE_BYTES_MAX / CONCURRENCY
+/** A smaller partition shares its import requests. A larger one fills them, and does not wait for others. */
+const SMALL_BYTES = 256 * 1024
 
 /** Returns a producer id in [2^52, 2^53), far from the ids that clusters allocate upward from 0. */
 const producerIdOf = (target: ProduceTarget, saved: VerifiedPartition): number =>
@@ -110,25 +113,60 @@ const batchesOf = Effect.fnUntraced(function* (
   })
 })
 
-/** Fills the partitions of a closed topic. An import request has one partition. */
-export function importPartitions(
-  client: KafkaClient,
-  remainders: ReadonlyArray<Remainder<ImportTarget>>,
-  writing: Writing
-): Effect.Effect<void, Failure> {
-  const fill = Effect.fnUntraced(function* (remainder: Remainder<ImportTarget>) {
-    const next = yield* batchesOf(remainder, writing)
-    for (let batch = yield* next; batch !== undefined; batch = yield* next) {
-      const { bytes, offset, count } = batch
-      yield* importBatches(client, remainder.target, [bytes], { offset, endOffset: offset + count })
-      writing.progress.advance(count)
-    }
-  }, Effect.scoped)
-  return Effect.forEach(remainders, fill, { concurrency: CONCURRENCY, discard: true })
+export const isSmall = ({ bytes = SMALL_BYTES }: VerifiedPartition): boolean => bytes < SMALL_BYTES
+
+/** A partition of a closed topic. */
+export interface Import extends Remainder<ImportTarget> {
+  readonly writing: Writing
 }
 
-function pagesOf(remainders: ReadonlyArray<Remainder>): ReadonlyArray<ReadonlyArray<Remainder>> {
-  const pages: Array<Array<Remainder>> = []
+const send = (client: KafkaClient, { target, writing }: Import, { bytes, offset, count }: ReadyBatch) =>
+  Effect.map(importBatches(client, target, [bytes], { offset, endOffset: offset + count }), () =>
+    writing.progress.advance(count)
+  )
+
+/**
+ * Fills a page of small partitions, with the next batch of each in merged requests. An error stops only its topic. Returns
+ * the first error of each topic that is incomplete.
+ */
+export const importTogether = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  page: ReadonlyArray<Import>
+): Effect.fn.Return<ReadonlyMap<string, Failure>, never, Scope.Scope> {
+  const errors = new Map<string, Failure>()
+  const unlessFailed = <A>({ target: { topic } }: Import, work: Effect.Effect<A, Failure>) =>
+    errors.has(topic)
+      ? Effect.undefined
+      : Effect.catch(work, (error) => Effect.sync(() => void errors.getOrInsert(topic, error)))
+  const atATime = { concurrency: CONCURRENCY }
+  const sources = yield* Effect.forEach(page, (one) => batchesOf(one, one.writing), atATime)
+  while (true) {
+    const batches = yield* Effect.forEach(page, (one, at) => unlessFailed(one, sources[at]!), atATime)
+    const ready = page.flatMap((one, at) => (batches[at] ? { one, batch: batches[at] } : []))
+    if (ready.length === 0) return errors
+    yield* forEachMerged(ready, ({ one, batch }) => unlessFailed(one, send(client, one, batch)))
+  }
+}, Effect.scoped)
+
+/** Fills the partitions of one closed topic. */
+export const importPartitions = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  imports: ReadonlyArray<Import>
+): Effect.fn.Return<void, Failure> {
+  const bySize = Map.groupBy(imports, ({ saved }) => isSmall(saved))
+  for (const page of chunksOf(bySize.get(true) ?? [], MERGED_MAX)) {
+    const [error] = (yield* importTogether(client, page)).values()
+    if (error !== undefined) return yield* error
+  }
+  const fill = Effect.fnUntraced(function* (one: Import) {
+    const next = yield* batchesOf(one, one.writing)
+    for (let batch = yield* next; batch !== undefined; batch = yield* next) yield* send(client, one, batch)
+  }, Effect.scoped)
+  yield* Effect.forEach(bySize.get(false) ?? [], fill, { concurrency: CONCURRENCY, discard: true })
+})
+
+export function pagesOf<R extends Remainder>(remainders: ReadonlyArray<R>): ReadonlyArray<ReadonlyArray<R>> {
+  const pages: Array<Array<R>> = []
   let bytes = Number.POSITIVE_INFINITY
   for (const remainder of remainders) {
     const own = Math.min(remainder.saved.bytes ?? READ_BYTES_MAX, READ_BYTES_MAX)
@@ -168,35 +206,3 @@ export function producePartitions(
   }, Effect.scoped)
   return Effect.forEach(pagesOf(remainders), fill, { discard: true })
 }
-
-/** Counts the records in [startOffset, endOffset) of the partition. Returns undefined if one differs from the backup's. */
-export const countEqual = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  target: ProduceTarget,
-  saved: VerifiedPartition,
-  { startOffset, endOffset }: { readonly startOffset: number; readonly endOffset: number },
-  progress: Progress
-): Effect.fn.Return<number | undefined, ClientError, Scope.Scope> {
-  const cursor = new RecordCursor(yield* openBatchFile(saved.file, "read"), saved.startOffset)
-  let count = 0
-  for (let offset = startOffset; offset < endOffset;) {
-    const { batches, nextOffset } = yield* fetchBatches(client, target, offset, endOffset)
-    for (const batch of batches) {
-      const found = recordsOf(batch, 0)
-      if (!("next" in found)) return yield* found
-      while (found.next()) {
-        if (found.offset < offset) continue
-        if (cursor.index + 1 < found.offset) yield* cursor.skipTo(found.offset)
-        const expected = cursor.next() ?? (yield* cursor.more())
-        if (expected === undefined || !isSameRecord(expected, found)) return undefined
-        count++
-      }
-    }
-    progress.advance(nextOffset - offset)
-    offset = nextOffset
-  }
-  return count
-}, Effect.scoped)
-
-const isSameRecord = (a: RecordReader, b: RecordReader): boolean =>
-  a.timestamp === b.timestamp && Buffer.compare(a.content(), b.content()) === 0

@@ -1,10 +1,9 @@
 /** The order in which `restore` writes, from a backup and from an archive alike (docs/internals/restore.md). */
+import { forEachMerged } from "@chronik-effect/client/admin/MergedRequests.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import * as Effect from "effect/Effect"
 import type { TransferError } from "../errors/TransferError.ts"
 import type { Progress } from "./Progress.ts"
-
-const TOPICS_AT_ONCE = 16
 
 /** Each step can be repeated. */
 export interface RestoreSteps<Topic, E> {
@@ -37,7 +36,7 @@ export const performSteps = Effect.fnUntraced(function* <Topic extends { readonl
 ): Effect.fn.Return<void, E | ClientError | TransferError> {
   progress.start("Restoring", total)
   progress.isResumable = true
-  yield* Effect.forEach(topics, prepare, { concurrency: TOPICS_AT_ONCE, discard: true })
+  yield* forEachMerged(topics, prepare)
   yield* groups.commit
   yield* groups.configure
   yield* copy

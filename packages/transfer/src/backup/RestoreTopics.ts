@@ -6,6 +6,8 @@
  */
 
 import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
+import { forEachMerged } from "@chronik-effect/client/admin/MergedRequests.ts"
+import { MERGED_MAX } from "@chronik-effect/client/admin/MergeRules.ts"
 import { isPermitted } from "@chronik-effect/client/admin/Permitted.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -14,6 +16,7 @@ import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { toAny } from "@chronik-effect/core/protocol/codec/Destination.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
+import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type { TransferError } from "../errors/TransferError.ts"
@@ -27,7 +30,7 @@ import type { Progress } from "./Progress.ts"
 import { beginRestore, duringRestore, finishRestore } from "./RestoreConfigs.ts"
 import { restoreMarks } from "./RestoreMarks.ts"
 import { limitsRecords, newTopic, type Review, substituteFor, type TopicPlan } from "./RestorePlan.ts"
-import { importPartitions, producePartitions } from "./RestoreRecords.ts"
+import { type Import, importPartitions, importTogether, isSmall, producePartitions } from "./RestoreRecords.ts"
 import type { PlannedGroups } from "./RestoreSteps.ts"
 
 type Failure = ClientError | TransferError
@@ -97,26 +100,79 @@ export interface Filling {
   readonly progress: Progress
 }
 
-const writeTopic = Effect.fnUntraced(function* (
+const remaindersOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   plan: UnfinishedTopic,
   { progress, canOffload }: Filling
-): Effect.fn.Return<void, Failure> {
-  const { name: topic, source, restored } = plan
+) {
+  const { name: topic, restored } = plan
   const { topicId } = yield* client.retry(() => client.placement(topic, true))
   const bytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
   const isPaced = canOffload && hasTier(plan.configs) && (yield* isChronik(client))
   const pace = isPaced ? makePace(client, { topic, topicId }, progress.warn) : UNPACED
-  const remainders = <Extra extends object>(extra: Extra) =>
-    plan.partitions.map((saved, partition) => ({
-      target: { topic, topicId, partition, ...extra },
-      saved,
-      offset: restored[partition]!
-    }))
-  const writing = { progress, messageBytesMax: bytesMax, pace }
-  yield* isOpen(plan)
-    ? producePartitions(client, remainders({}), writing)
-    : importPartitions(client, remainders({ source }), writing)
+  const remainders = plan.partitions.map((saved, partition) => ({
+    target: { topic, topicId, partition },
+    saved,
+    offset: restored[partition]!
+  }))
+  return { remainders, writing: { progress, messageBytesMax: bytesMax, pace } }
+})
+
+const importsOf = (
+  client: KafkaClient,
+  plan: UnfinishedTopic,
+  filling: Filling
+): Effect.Effect<ReadonlyArray<Import>, Failure> =>
+  Effect.map(remaindersOf(client, plan, filling), ({ remainders, writing }) =>
+    remainders.map((one) => ({ ...one, target: { ...one.target, source: plan.source }, writing }))
+  )
+
+const writeTopic = (client: KafkaClient, plan: UnfinishedTopic, filling: Filling): Effect.Effect<void, Failure> =>
+  isOpen(plan)
+    ? Effect.flatMap(remaindersOf(client, plan, filling), (all) =>
+        producePartitions(client, all.remainders, all.writing)
+      )
+    : Effect.flatMap(importsOf(client, plan, filling), (imports) => importPartitions(client, imports))
+
+/** Topics that are worked on together. */
+type Turn = ReadonlyArray<UnfinishedTopic>
+/** A result for each topic of a turn, in order. */
+type Results = ReadonlyArray<Result.Result<unknown, Failure>>
+
+/** Small closed topics share a turn. A tiered one may have to wait for the archiver, which must not delay others. */
+function turnsOf(plans: ReadonlyArray<UnfinishedTopic>): ReadonlyArray<Turn> {
+  const logs = plans.filter(isRedriveLog)
+  const shared: Array<Array<UnfinishedTopic>> = []
+  const alone: Array<Turn> = []
+  let room = 0
+  for (const plan of plans.filter((one) => !isRedriveLog(one))) {
+    const { partitions, configs } = plan
+    if (isOpen(plan) || hasTier(configs) || !partitions.every(isSmall)) {
+      alone.push([plan])
+      continue
+    }
+    if (partitions.length > room) {
+      shared.push([])
+      room = MERGED_MAX
+    }
+    shared.at(-1)!.push(plan)
+    room -= partitions.length
+  }
+  return [...logs.map((log) => [log]), ...shared, ...alone]
+}
+
+const writeTurn = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  turn: Turn,
+  filling: Filling
+): Effect.fn.Return<Results> {
+  if (turn.length === 1) return [yield* Effect.result(writeTopic(client, turn[0]!, filling))]
+  const found = yield* forEachMerged(turn, (plan) => Effect.result(importsOf(client, plan, filling)))
+  const errors = yield* importTogether(
+    client,
+    found.flatMap((one) => (Result.isSuccess(one) ? one.success : []))
+  )
+  return turn.map(({ name }, at) => (errors.has(name) ? Result.fail(errors.get(name)!) : found[at]!))
 })
 
 /** After any other error, each further topic might only wait for its own timeout. */
@@ -125,16 +181,21 @@ const concernsOneTopic = (error: Failure): boolean =>
 
 /** Returns the topics for which `work` has succeeded, and the first error. Dead letters need their redrive log's marks. */
 const tryEach = Effect.fnUntraced(function* (
-  plans: ReadonlyArray<UnfinishedTopic>,
-  work: (plan: UnfinishedTopic) => Effect.Effect<void, Failure>
+  turns: ReadonlyArray<Turn>,
+  work: (turn: Turn) => Effect.Effect<Results>
 ): Effect.fn.Return<{ readonly done: ReadonlyArray<UnfinishedTopic>; readonly error: Failure | undefined }> {
   const done: Array<UnfinishedTopic> = []
   let error: Failure | undefined
-  for (const plan of plans) {
-    const result = yield* Effect.result(work(plan))
-    if (Result.isSuccess(result)) done.push(plan)
-    else error ??= result.failure
-    if (Result.isFailure(result) && (isRedriveLog(plan) || !concernsOneTopic(result.failure))) break
+  let stops = false
+  for (const turn of turns) {
+    for (const [at, result] of (yield* work(turn)).entries()) {
+      if (Result.isSuccess(result)) done.push(turn[at]!)
+      else {
+        error ??= result.failure
+        stops ||= isRedriveLog(turn[at]!) || !concernsOneTopic(result.failure)
+      }
+    }
+    if (stops) break
   }
   return { done, error }
 })
@@ -143,8 +204,10 @@ const removeMarks = Effect.fnUntraced(function* (
   client: KafkaClient,
   plans: ReadonlyArray<UnfinishedTopic>
 ): Effect.fn.Return<void, Failure> {
-  const { error } = yield* tryEach(plans.filter(isOpen), (one) =>
-    finishRestore(client, one.name, one.configs, one.temporary!)
+  const open = plans.filter(isOpen)
+  const turns = open.some(isRedriveLog) ? open.map((plan) => [plan]) : chunksOf(open, MERGED_MAX)
+  const { error } = yield* tryEach(turns, (turn) =>
+    forEachMerged(turn, (one) => Effect.result(finishRestore(client, one.name, one.configs, one.temporary!)))
   )
   yield* setImportSources(
     client,
@@ -180,8 +243,7 @@ export const writeTopics = Effect.fnUntraced(function* (
     unfinished.filter((plan) => !isOpen(plan))
   )
   const logs = unfinished.filter(isRedriveLog)
-  const ordered = [...logs, ...unfinished.filter((plan) => !isRedriveLog(plan))]
-  const { done, error } = yield* tryEach(ordered, (plan) => writeTopic(client, plan, filling))
+  const { done, error } = yield* tryEach(turnsOf(unfinished), (turn) => writeTurn(client, turn, filling))
   if (error === undefined) return
   if (done.length > logs.length)
     yield* Effect.catch(finishTopics(client, done, filling), ({ message: detail }) =>

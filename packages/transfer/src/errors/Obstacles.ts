@@ -26,6 +26,11 @@ export class Obstacles<E extends Error> {
     return this.#byMessage.size === 0
   }
 
+  /** In the order in which they were found. */
+  get all(): ReadonlyArray<E & Obstacle> {
+    return [...this.#byMessage.values()]
+  }
+
   add(error: E & Obstacle): void {
     this.#byMessage.set(error.message, error)
   }
@@ -39,7 +44,7 @@ export class Obstacles<E extends Error> {
 
   /** Fails with the only obstacle, or with a list of them. */
   readonly requireNone: Effect.Effect<void, E | TransferError> = Effect.suspend(() => {
-    const all = [...this.#byMessage.values()]
+    const { all } = this
     if (all.length === 0) return Effect.void
     const findings = all.map(
       ({ reason, message }): TransferFinding => ({ level: "problem", reason: plainReason(reason), message })

@@ -1,5 +1,6 @@
 /** Copies the logs of archived topics into a cluster, with their offsets (docs/internals/restore.md). */
-import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { forEachMerged } from "@chronik-effect/client/admin/MergedRequests.ts"
+import { deleteRecordsBelow } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import {
@@ -85,14 +86,27 @@ const write = Effect.fnUntraced(function* (
 
 const finish = Effect.fnUntraced(function* (
   client: KafkaClient,
-  { log, target, firstOffset, offset }: Copy
+  copies: ReadonlyArray<Copy>
 ): Effect.fn.Return<void, ClientError> {
-  const { topic, partition } = target
-  yield* importBatches(client, target, [], { offset, endOffset: firstOffset })
-  if (log.startOffset > 0) yield* deleteRecords(client, topic, partition, log.startOffset)
-  const end = yield* importedEnd(client, target)
-  if (end !== endOffsetOf(log))
-    return yield* clientError("protocol", `${topic}-${partition} ends at offset ${end} instead of ${endOffsetOf(log)}.`)
+  yield* forEachMerged(copies, ({ target, offset, firstOffset }) =>
+    importBatches(client, target, [], { offset, endOffset: firstOffset })
+  )
+  const trimmed = copies.filter(({ log }) => log.startOffset > 0)
+  yield* forEachMerged(
+    Map.groupBy(trimmed, ({ target }) => target.topic),
+    ([topic, own]) =>
+      deleteRecordsBelow(
+        client,
+        topic,
+        own.map(({ log }) => ({ partition: log.partition, offset: log.startOffset }))
+      )
+  )
+  const ends = yield* forEachMerged(copies, ({ target }) => importedEnd(client, target))
+  for (const [at, { log, target }] of copies.entries()) {
+    if (ends[at] === endOffsetOf(log)) continue
+    const name = `${target.topic}-${target.partition}`
+    return yield* clientError("protocol", `${name} ends at offset ${ends[at]} instead of ${endOffsetOf(log)}.`)
+  }
 })
 
 /** Fills topics whose `import.source` is `sourceOf(point, topic)`. It continues where an earlier call stopped. */
@@ -106,8 +120,9 @@ export const copyLogs = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, ClientError | ArchiveError | StoreError> {
   const copies: Array<Copy> = []
   let pace = UNPACED
-  for (const { topic, name, isTiered, firstOffsets } of targets) {
-    const { topicId } = yield* client.retry(() => client.placement(name, true))
+  const placed = yield* forEachMerged(targets, ({ name }) => client.retry(() => client.placement(name, true)))
+  for (const [at, { topic, name, isTiered, firstOffsets }] of targets.entries()) {
+    const { topicId } = placed[at]!
     if (isTiered)
       pace = makePace(client, { topic: name, topicId }, (message, reason) => progress?.warn(message, reason))
     for (const log of logsOf(point.catalog, topic)) {
@@ -123,7 +138,7 @@ export const copyLogs = Effect.fnUntraced(function* (
     const startOffset = Math.max(copy.firstOffset, losses?.skips ? 0 : copy.offset)
     return [{ ...copy.log, startOffset }, copy] as const
   })
-  const remaining = new Map<ArchivedLog, Copy>(yield* Effect.forEach(copies, resume, CONCURRENT))
+  const remaining = new Map<ArchivedLog, Copy>(yield* forEachMerged(copies, resume))
   const windows = readExtents(store, point.timeline, [...remaining.keys()], losses, (bytes) => progress?.advance(bytes))
   yield* Stream.runForEach(windows, (window) => {
     const byCopy = Map.groupBy(window, ({ log }) => remaining.get(log)!)
@@ -134,7 +149,7 @@ export const copyLogs = Effect.fnUntraced(function* (
       Effect.map(() => progress?.advance(bytes))
     )
   })
-  yield* Effect.forEach(copies, (copy) => finish(client, copy), CONCURRENT)
+  yield* finish(client, copies)
 })
 
 /**

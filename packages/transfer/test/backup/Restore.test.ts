@@ -206,6 +206,29 @@ describe("restore", () => {
       expect((await restoreAt(cluster)).stderr).toContain("three-a already exists and partition 0 does not match")
     })
 
+    it("stores each record once if the response to a shared import is lost", async () => {
+      await using cluster = await startCluster({ nodes: 1 })
+      const fault = onImports("three-a", { hasRecords: true }).loseResponses(1)
+      expect(await restoreAt(cluster)).toMatchObject({ code: 0 })
+      expect(fault.hits).toBe(1)
+      for (const topic of topics) expect(await contentOf(cluster, topic)).toEqual(await contentOf(source, topic))
+    })
+
+    it.each([
+      [0, 3],
+      [1, 1]
+    ])("imports in version %i with %i requests", async (maxVersion, requests) => {
+      await using cluster = await startCluster({ nodes: 1 })
+      const { versionOf } = Connection.prototype
+      vi.spyOn(Connection.prototype, "versionOf").mockImplementation(function (this: Connection, api) {
+        return versionOf.call(this, api.name === "ImportBatches" ? { ...api, maxVersion } : api)
+      })
+      const sent = vi.spyOn(Connection.prototype as unknown as { send(api: { name: string }): unknown }, "send")
+      expect(await restoreAt(cluster)).toMatchObject({ code: 0 })
+      expect(sent.mock.calls.filter(([{ name }]) => name === "ImportBatches")).toHaveLength(requests)
+      for (const topic of topics) expect(await contentOf(cluster, topic)).toEqual(await contentOf(source, topic))
+    })
+
     it("continues an open one beside newer records in a finished one, but not in itself", async () => {
       const [mark, value] = ["message.timestamp.before.max.ms", "9223372036854775806"]
       await restore("three-a", "--topic", "three-a")
