@@ -11,7 +11,7 @@
 
 import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
-import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { connect } from "@chronik-effect/client/connection/Connection.ts"
 import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -26,6 +26,7 @@ import type { Writer } from "../durability/cluster/Writer.ts"
 import { commandLine } from "../support/CommandLine.ts"
 import { PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 import { Nodes } from "../support/cluster/Nodes.ts"
+import { deleteRecords } from "../support/DeleteRecords.ts"
 import { lastStableOffset } from "../support/Offsets.ts"
 import { WRITER_PACE_MS, WRITES_PER_STEP } from "./Pace.ts"
 

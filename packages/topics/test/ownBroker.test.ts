@@ -1,13 +1,13 @@
 /** What needs the test kit: deleted records, transactions, request counts, faults, spans and the layers. */
 import { promiseHooks } from "node:v8"
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { TestBroker } from "@chronik-effect/testkit/runners/effect.ts"
 import { Cause, Config, ConfigProvider, Effect, Fiber, Layer, Option, Schedule, Schema, Stream, Tracer } from "effect"
 import { TestClock } from "effect/testing"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, describe, expect, it, onTestFinished } from "vitest"
+import { deleteRecords } from "../../../test/support/DeleteRecords.ts"
 import { Topic, type TopicRecord, Topics } from "../src/index.ts"
 import { idsOf, makeGate, Order, orders, range, recorder, setUp, sorted, until } from "./Fixture.ts"
 

@@ -1,9 +1,10 @@
 /** An operator in a hurry, who makes the usual mistakes of a recovery and follows the advice of every message. */
 
 import { isDeepStrictEqual } from "node:util"
-import { createTopic, deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Effect } from "effect"
+import { deleteRecords } from "../../support/DeleteRecords.ts"
 import { lastStableOffset } from "../../support/Offsets.ts"
 import { commit, put, recordOf } from "../server/archive/ArchiveClients.ts"
 import { type StoreFault, TROUBLES } from "../server/archive/SimObjectStore.ts"

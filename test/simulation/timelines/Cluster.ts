@@ -1,10 +1,12 @@
 /** A real node that uses the shared archive. Only its clock, disk, network and object store are simulated. */
-import { createTopic, deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { RestoreSetting } from "@chronik-effect/server/config/NodeSettings.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
+import { deleteRecords } from "../../support/DeleteRecords.ts"
 import type { Kernel } from "../kernel/Kernel.ts"
 import { put, recordOf } from "../server/archive/ArchiveClients.ts"
 import { statusAt } from "../server/archive/ArchiveWatch.ts"

@@ -169,15 +169,6 @@ export function deleteRecordsBelow(
   return atEveryLeader(client, places, { call, ...PAGED })
 }
 
-/** Like `deleteRecordsBelow`, for one partition. */
-export const deleteRecords = (
-  client: KafkaClient,
-  name: string,
-  partition: number,
-  offset: number
-): Effect.Effect<number, ClientError> =>
-  Effect.map(deleteRecordsBelow(client, name, [{ partition, offset }]), ([start]) => start!)
-
 /** Returns all topics, sorted by name. */
 export const listTopics = (client: KafkaClient): Effect.Effect<ReadonlyArray<TopicMetadata>, ClientError> =>
   client.retry(() =>

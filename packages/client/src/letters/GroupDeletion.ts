@@ -7,7 +7,7 @@ import * as Effect from "effect/Effect"
 import { describeConfigs } from "../admin/ConfigAdmin.ts"
 import { deleteGroup } from "../admin/GroupAdmin.ts"
 import { shareOffsets } from "../admin/ShareGroupAdmin.ts"
-import { deleteRecords } from "../admin/TopicAdmin.ts"
+import { deleteRecordsBelow } from "../admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { findDeadLetterTopic } from "../jobs/GroupTopics.ts"
@@ -66,7 +66,7 @@ export const deleteGroupAndRetries = Effect.fnUntraced(function* (
   const finished = yield* Effect.exit(finishedRetries(client, group))
   yield* deleteGroup(client, group)
   const deletions = Effect.flatMap(finished, (ends) =>
-    Effect.forEach(ends, ([topic, end]) => deleteRecords(client, topic, 0, end))
+    Effect.forEach(ends, ([topic, offset]) => deleteRecordsBelow(client, topic, [{ partition: 0, offset }]))
   )
   const which = finished._tag === "Success" ? `in ${[...finished.value.keys()].join(", ")}` : `of group ${group}`
   return yield* Effect.match(deletions, {

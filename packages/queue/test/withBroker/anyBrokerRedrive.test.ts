@@ -1,6 +1,6 @@
 /** Listing and redriving jobs on any broker. `npm run test:queue:kafka` runs this file against Apache Kafka. */
+
 import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
-import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { rangesOf, scan } from "@chronik-effect/client/jobs/Pages.ts"
 import { configsOf } from "@chronik-effect/client/jobs/TopicSetup.ts"
@@ -8,6 +8,7 @@ import { listJobs } from "@chronik-effect/client/letters/JobList.ts"
 import * as Effect from "effect/Effect"
 import { describe, expect, it } from "vitest"
 import { commandLine, rowsOf } from "../../../../test/support/CommandLine.ts"
+import { deleteRecords } from "../../../../test/support/DeleteRecords.ts"
 import { makeProducer } from "../../../../test/support/Producer.ts"
 import { JobQueue } from "../../src/effect.ts"
 import { RejectJob } from "../../src/index.ts"

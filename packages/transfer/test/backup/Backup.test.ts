@@ -10,6 +10,7 @@ import { Effect } from "effect"
 import { afterEach, beforeAll, describe, expect, it, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { deleteRecords } from "../../../../test/support/DeleteRecords.ts"
 import { performSteps } from "../../src/backup/RestoreSteps.ts"
 import { TransferError } from "../../src/errors/TransferError.ts"
 import { sendError } from "../objects/Endpoint.ts"
@@ -90,7 +91,7 @@ describe("backup and restore", () => {
     const writer = new Writer("writer", 2)
     await on(source, (client) =>
       Effect.gen(function* () {
-        yield* Admin.deleteRecords(client, "gaps", 0, 1)
+        yield* deleteRecords(client, "gaps", 0, 1)
         yield* writer.initialize(client, 60_000)
         for (const [value, committed] of [
           ["aborted", false],
@@ -139,7 +140,7 @@ describe("backup and restore", () => {
       )
     expect(await backup("trimmed")).toMatchObject({ code: 0 })
     expect(await restore("trimmed", "--skip-groups")).toMatchObject({ code: 0 })
-    await on(target, (client) => Admin.deleteRecords(client, "trimmed", 0, 2))
+    await on(target, (client) => deleteRecords(client, "trimmed", 0, 2))
     const { code, stderr } = await restore("trimmed")
     expect([code, stderr.match(/has since lost records that group \S+/g)]).toEqual([
       3,
@@ -307,7 +308,7 @@ describe("backup", () => {
     if (moment === "two runs") interruptIn("Backing up")
     const result = run()
     await (moment === "two runs" ? result : gate.waitUntilHeld())
-    await on(cluster, (client) => Admin.deleteRecords(client, topic, 0, 8))
+    await on(cluster, (client) => deleteRecords(client, topic, 0, 8))
     await write(cluster, topic, [record("newest")])
     gate.open()
     expect(await (moment === "two runs" ? run() : result)).toMatchObject({ code: 0 })

@@ -1,17 +1,12 @@
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import {
-  addPartitions,
-  createTopic,
-  deleteRecords,
-  deleteTopic,
-  topicConfigs
-} from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { addPartitions, createTopic, deleteTopic, topicConfigs } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { Clock, Duration, Effect, Fiber, Latch } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest"
+import { deleteRecords } from "../../../../test/support/DeleteRecords.ts"
 import { alterCopies } from "../../src/import/TopicRequests.ts"
 import { cutover } from "../../src/mirror/cutover/Cutover.ts"
 import { follow } from "../../src/mirror/Follow.ts"

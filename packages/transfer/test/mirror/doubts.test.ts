@@ -1,7 +1,9 @@
 /** A source can mislead: it withholds records, has no topic ids, or has just changed a leader. */
-import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
+import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { Effect, Latch } from "effect"
 import { afterAll, describe, expect, it } from "vitest"
+import { deleteRecords } from "../../../../test/support/DeleteRecords.ts"
 import type { Mirror, Topics } from "../../src/mirror/state/Mirror.ts"
 import { cutOver, expectSame, startMirror, write } from "./Commands.ts"
 import { limitedSource } from "./LimitedSource.ts"

@@ -1,13 +1,15 @@
 /** The commands with the permissions that docs/reference/mirror.md lists, and a different user on each side. */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { addPartitions, deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { addPartitions } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { Effect, Exit, Scope } from "effect"
 import { expect, onTestFinished, test } from "vitest"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { deleteRecords } from "../../../../test/support/DeleteRecords.ts"
 import { parse } from "../../../cli/src/args/Command.ts"
 import { ROOT } from "../../../cli/src/Commands.ts"
 import { followersOf } from "../../../cli/src/commands/mirror/MirrorFollowers.ts"

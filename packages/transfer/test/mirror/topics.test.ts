@@ -6,6 +6,7 @@ import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { Operation, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
+import { deleteRecords } from "../../../../test/support/DeleteRecords.ts"
 import { swapImportSources } from "../../src/import/ImportState.ts"
 import type { Mirror } from "../../src/mirror/state/Mirror.ts"
 import { mirrorText } from "../../src/mirror/state/MirrorReason.ts"
@@ -116,7 +117,7 @@ it("reports each topic that does not match, and mirrors the others", async () =>
   await create(target, "bad-foreign", 1, { "import.source": "mirror:elsewhere:id" })
   await run(Admin.addPartitions(target, "bad-wide", 2))
   await pair.target.produce("bad-used", [{ value: "a" }])
-  await run(Admin.deleteRecords(target, "bad-used", 0, -1))
+  await run(deleteRecords(target, "bad-used", 0, -1))
   const { mirrored, problems } = await sync(mirror)
   expect(names(mirrored)).toEqual(["bad-not"])
   expect(problems.map(mirrorText).toSorted()).toEqual(

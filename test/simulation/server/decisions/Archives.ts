@@ -1,8 +1,9 @@
 /** The decisions to call an archive complete, and to delete what it has or replaces. */
-import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { replaces } from "@chronik-effect/core/archive/Expiry.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
+import { deleteRecords } from "../../../support/DeleteRecords.ts"
 import { ARCHIVE, historiesIn, valuesAt } from "../../recovery/Audit.ts"
 import type { HostedCluster } from "../../recovery/HostedCluster.ts"
 import { recordOf } from "../archive/ArchiveClients.ts"

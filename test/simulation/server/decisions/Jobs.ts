@@ -1,7 +1,7 @@
 /** The decisions to let a job expire, or to count it as moved. */
 
 import { setShareOffsets, shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
-import { createTopic, deleteRecords, EARLIEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, EARLIEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { withWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { partitionFor, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
@@ -12,6 +12,7 @@ import { Arrivals } from "@chronik-effect/queue/mover/Arrivals.ts"
 import { runMover } from "@chronik-effect/queue/mover/Mover.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Deferred, Effect } from "effect"
+import { deleteRecords } from "../../../support/DeleteRecords.ts"
 import { lastStableOffset, listOffset } from "../../../support/Offsets.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { DAY_MS } from "../expiry/Ledger.ts"

@@ -2,9 +2,10 @@
  * A node skips the partitions that a connection or session has found empty. Its consumers must not be able to tell.
  * They are checked after every change, so the periodic recheck of all partitions cannot hide a lost notification.
  */
+
 import { isDeepStrictEqual } from "node:util"
 import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -12,6 +13,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
 import { expect, test } from "vitest"
+import { deleteRecords } from "../../../support/DeleteRecords.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import { EPOCH_MS } from "../SimProcess.ts"
 import { playScene, type Scene } from "../scenes/Scene.ts"

@@ -1,11 +1,12 @@
 /** Followers learn the high watermark late. Clients must not suffer from that after a leader change. */
 
 import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { createTopic, deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { Effect, Exit } from "effect"
 import { expect, test } from "vitest"
+import { deleteRecords } from "../../../support/DeleteRecords.ts"
 import { Producer, startConsumer, TOPIC, withTopic } from "../../cost/Everyday.ts"
 
 test("a consumer without leader epochs, which stays with the former leader, gets a lone record soon", () =>

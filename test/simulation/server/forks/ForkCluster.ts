@@ -1,10 +1,11 @@
 /** One of several clusters that share a store. Each has its own network, and knows which records it must serve. */
 
 import { isDeepStrictEqual } from "node:util"
-import { createTopic, deleteRecords, deleteTopic, EARLIEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, deleteTopic, EARLIEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { choosePoint } from "@chronik-effect/transfer/archive/Points.ts"
 import { committedBatches } from "@chronik-effect/transfer/import/ArchivedBatches.ts"
 import { Effect, Stream } from "effect"
+import { deleteRecords } from "../../../support/DeleteRecords.ts"
 import { lastStableOffset, listOffset } from "../../../support/Offsets.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { Violation } from "../../check/Checker.ts"

@@ -1,7 +1,8 @@
 /** The archive through failovers and outages of its store. */
-import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { sequenceOfPack } from "@chronik-effect/core/archive/Names.ts"
 import { Effect } from "effect"
+import { deleteRecords } from "../../../support/DeleteRecords.ts"
 import { commit, put, recordOf, TABLE, TABLE_CONFIGS } from "../archive/ArchiveClients.ts"
 import { type ArchiveScene, archiveScene } from "../archive/ArchiveScene.ts"
 import { statusAt, TRANSACTIONS } from "../archive/ArchiveWatch.ts"

@@ -2,7 +2,7 @@
  * Scenarios with full and stalled disks: the node yields to healthy nodes, stays useful if there are none, and rejoins.
  */
 
-import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
@@ -14,6 +14,7 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context, Effect } from "effect"
+import { deleteRecords } from "../../../support/DeleteRecords.ts"
 import { makeProducer } from "../../../support/Producer.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { diskProblemAt } from "../HealthyMajority.ts"

@@ -5,7 +5,6 @@
 
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -13,6 +12,7 @@ import { toController } from "@chronik-effect/core/protocol/codec/Destination.ts
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
+import { deleteRecords } from "../../../support/DeleteRecords.ts"
 import { makeProducer } from "../../../support/Producer.ts"
 import { exponential } from "../../kernel/Draw.ts"
 import type { Options } from "../../kernel/Options.ts"

@@ -259,9 +259,9 @@ export const recordHandlers = (
     Effect.map(
       Effect.andThen(
         partitionsOf(kafka, topic, [partition]),
-        kafka((client) => Admin.deleteRecords(client, topic, partition, offset))
+        kafka((client) => Admin.deleteRecordsBelow(client, topic, [{ partition, offset }]))
       ),
-      (startOffset) => ({ startOffset })
+      ([startOffset]) => ({ startOffset: startOffset! })
     ),
   Records: (request: Input<"Records">) =>
     Stream.unwrap(Effect.andThen(admit, readTopic(kafka, request, decoderOf(registry, request)))).pipe(

@@ -1,5 +1,5 @@
 /** Copies and verifies one partition (docs/internals/mirror.md). */
-import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { deleteRecordsBelow } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
@@ -234,7 +234,8 @@ export class PartitionCopy {
     // DeleteRecords is not fenced. If the topic is still mirrored, the source's deletion came before any cutover.
     return Effect.gen({ self: this }, function* () {
       yield* importedEnd(client, this.target)
-      this.start = yield* deleteRecords(client, topic, partition, Math.min(this.deleted, this.end))
+      const offset = Math.min(this.deleted, this.end)
+      this.start = (yield* deleteRecordsBelow(client, topic, [{ partition, offset }]))[0]!
     })
   }
 
