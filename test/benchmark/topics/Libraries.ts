@@ -41,7 +41,9 @@ const ENTRY: string = "chronik-effect/topics"
 async function ours(broker: string): Promise<Library> {
   const { Topic, Topics }: typeof Ours = await import(ENTRY)
   const runtime = ManagedRuntime.make(Topics.layer({ brokers: [broker] }))
-  const topicOf = (name: string) => Topic.make(name, Order, { key: ({ customer }) => customer })
+  const topics = new Map<string, Ours.Topic<Order>>()
+  const topicOf = (name: string) =>
+    topics.getOrInsertComputed(name, () => Topic.make(name, Order, { key: ({ customer }) => customer }))
   return {
     sendEach: (name, senders, next) => {
       const topic = topicOf(name)
