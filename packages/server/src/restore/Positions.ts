@@ -54,7 +54,7 @@ export const restoreGroups = Effect.fnUntraced(function* (
     ...encodeGroupRecord(record),
     partition: coordinatorPartition(record.groupId, topic.partitions.length)
   }))
-  yield* append(client, topic.name, placed)
+  yield* append(client, OFFSETS_TOPIC, placed)
 })
 
 /** Without this, the job queue would offer dead letters again that were already redriven. */
