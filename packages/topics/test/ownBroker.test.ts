@@ -92,6 +92,23 @@ it("reads the partitions that a followed topic gains", async () => {
   expect([streamed, consumed].map(({ records }) => idsOf(records))).toEqual([range(2), range(2)])
 })
 
+it("warns if a consumer's topic does not exist", async () => {
+  const { name, Orders, group, start, logs } = await setUp(broker, 0)
+  start(Orders.consume(() => Effect.void, { group }))
+  await expect.poll(() => logs).toEqual([expect.stringContaining(`Topic ${name} does not exist`)])
+})
+
+it("names the permissions to read if a consumer has none", async () => {
+  await using closed = await startBroker({
+    topics: ["orders"],
+    config: { "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer" }
+  })
+  const { failure, group } = await setUp(closed, 0)
+  const { message } = await failure(Topic.bytes("orders").consume(() => Effect.void, { group }))
+  expect(message).toMatch(/ read /)
+  expect(message).not.toMatch(/describe/i)
+})
+
 describe("sends", () => {
   it("are idempotent with acks=all, so a lost response stores nothing twice", async () => {
     const { name, Orders, run, all } = await setUp(broker, 3)

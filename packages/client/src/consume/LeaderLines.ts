@@ -1,4 +1,5 @@
 /** A `Reader`'s fetches at one leader. Each of the two lines of `FetchPlan.ts` has its own fiber and connection. */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
@@ -38,6 +39,7 @@ export class LeaderLines<L extends Lane> {
   readonly #address: Address
   readonly #work = { main: Latch.makeUnsafe(), side: Latch.makeUnsafe() }
   #isMainWaiting = false
+  #isRetired = false
 
   constructor(owner: Owner<L>, address: Address) {
     this.#owner = owner
@@ -49,14 +51,25 @@ export class LeaderLines<L extends Lane> {
     this.#work[this.#isMainWaiting ? "side" : "main"].openUnsafe()
   }
 
-  run(line: "main" | "side"): Effect.Effect<never> {
-    const { client, scope, shareBytes, isFull } = this.#owner
+  /** Ends both lines. It requires that no range is left. */
+  retire(): void {
+    assert(this.lanes.size === 0, "a leader with ranges keeps its lines")
+    this.#isRetired = true
+    for (const work of Object.values(this.#work)) work.openUnsafe()
+  }
+
+  run(line: "main" | "side"): Effect.Effect<void> {
+    return Effect.scopedWith((scope) => this.#serve(line, scope))
+  }
+
+  #serve(line: "main" | "side", scope: Scope.Scope): Effect.Effect<void> {
+    const { client, shareBytes, isFull } = this.#owner
     const connection = new SharedConnection(
       (onNegotiated) => client.dedicated(this.#address, { onNegotiated, reuseFrames: true }),
       scope
     )
     return Effect.gen({ self: this }, function* (this: LeaderLines<L>) {
-      while (true) {
+      while (!this.#isRetired) {
         yield* this.#work[line].await
         // The ranges that are opened or taken from in this turn share the request.
         yield* Effect.yieldNow

@@ -79,7 +79,7 @@ export class Reader {
   readonly #hasUnplaced = Latch.makeUnsafe()
   readonly #changed = Latch.makeUnsafe()
   readonly #leaders = new Map<string, LeaderLines<FeedLane>>()
-  #fork: ((loop: Effect.Effect<never>) => void) | undefined
+  #fork: ((loop: Effect.Effect<void>) => void) | undefined
   #bufferedBytes = 0
   #ended: Cause.Cause<ClientError> | undefined
 
@@ -137,7 +137,8 @@ export class Reader {
     if (this.#fork !== undefined) return Effect.void
     this.#fork = (loop) =>
       Fiber.runIn(Effect.runForkWith(context)(loop), this.#owner.scope).addObserver((exit) => {
-        const isDefect = exit._tag === "Failure" && !Cause.hasInterruptsOnly(exit.cause)
+        if (exit._tag === "Success") return
+        const isDefect = !Cause.hasInterruptsOnly(exit.cause)
         this.#ended ??= isDefect ? exit.cause : Cause.fail(closedError())
         for (const lane of this.#lanes) this.#fail(lane, this.#ended)
       })
@@ -229,7 +230,18 @@ export class Reader {
         else if (isAsked)
           this.#suffer(lane, found.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? "unknown" : "error", found, times)
       }
+      if (!(metadata instanceof ClientError)) this.#retireUnlisted(metadata)
     })
+  }
+
+  /** A broker's address can change, as in a container, and each address has its fibers and buffers. */
+  #retireUnlisted({ brokers }: Placements): void {
+    const listed = new Set(brokers.map((broker) => keyOf(this.#client.reach(broker))))
+    for (const [address, leader] of this.#leaders) {
+      if (listed.has(address) || leader.lanes.size > 0) continue
+      this.#leaders.delete(address)
+      leader.retire()
+    }
   }
 
   #suffer(lane: FeedLane, kind: Trouble, error: ClientError, times: { startMs: number; nowMs: number }): void {

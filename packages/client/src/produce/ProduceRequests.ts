@@ -68,9 +68,24 @@ export function writeBatches(
   connection.submit(parts, id, timeoutMs, { received, failed, role })
 }
 
+/** Splits the batches in order. Only a single batch can exceed `REQUEST_BYTES`. */
+export function inRequests(batches: ReadonlyArray<Addressed>): ReadonlyArray<ReadonlyArray<Addressed>> {
+  const requests: Array<Array<Addressed>> = []
+  let size = Number.POSITIVE_INFINITY
+  for (const batch of batches) {
+    if (size + batch.bytes.length > REQUEST_BYTES) {
+      requests.push([])
+      size = 0
+    }
+    requests.at(-1)!.push(batch)
+    size += batch.bytes.length
+  }
+  return requests
+}
+
 /**
- * Writes ready-made batches with acks=all, in one request per leader. A retry repeats a batch unchanged. It takes at most
- * one batch per partition, and the caller limits their size.
+ * Writes ready-made batches with acks=all, in as few requests per leader as their size allows. A retry repeats a batch
+ * unchanged. It takes at most one batch per partition, and the caller limits their size.
  */
 export function produceBatches(
   client: KafkaClient,
@@ -78,14 +93,18 @@ export function produceBatches(
 ): Effect.Effect<ReadonlyArray<Appended>, ClientError> {
   const keyOf = ({ topic, partition }: Place): string => `${partition} ${topic}`
   const byPlace = new Map(batches.map((batch) => [keyOf(batch), batch]))
-  const call = (connection: Connection, led: ReadonlyArray<Place>): Effect.Effect<Results> =>
+  const write = (connection: Connection, own: ReadonlyArray<Addressed>): Effect.Effect<Results> =>
     CurrentRole.use((role) =>
       Effect.callback((resume) => {
-        const own = led.map((place) => byPlace.get(keyOf(place))!)
         const delivery = { acks: -1, timeoutMs: client.timeoutMs, role } as const
         writeBatches(connection, own, delivery, (results) => resume(Effect.succeed(results)))
       })
     )
+  const call = (connection: Connection, led: ReadonlyArray<Place>): Effect.Effect<Results> => {
+    const requests = inRequests(led.map((place) => byPlace.get(keyOf(place))!))
+    const all = Effect.forEach(requests, (own) => write(connection, own), { concurrency: "unbounded" })
+    return Effect.map(all, (results) => results.flat())
+  }
   return atEveryLeader(client, batches, { call })
 }
 

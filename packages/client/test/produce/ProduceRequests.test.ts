@@ -7,6 +7,7 @@ import * as Batch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, Exit, Fiber } from "effect"
 import { expect, it } from "vitest"
 import { BatchingProducer, type Pending, type ProducerOptions } from "../../src/produce/BatchingProducer.ts"
+import { inRequests } from "../../src/produce/ProduceRequests.ts"
 import { type Handler, ledBy, on, play, requestsOf, withTopics } from "../MemoryCluster.ts"
 
 const ALL = { concurrency: "unbounded" } as const
@@ -130,4 +131,14 @@ it("looks at a record that waits for a lookup only twice when all partitions fai
   withProducer([withTopics({ a: topic }), answering()], outage, { beforeWrite })
   expect(failed).toEqual([...WIDE.keys()])
   expect(seen).toEqual({ lookups: 2, looks: 2 * WIDE.length })
+})
+
+it("splits ready-made batches into requests of a bounded size, in order", () => {
+  const batches = [2, 2, 1, 9, 1].map((mib, partition) => ({
+    topic: "t",
+    topicId: "",
+    partition,
+    bytes: new Uint8Array(mib * 2 ** 20)
+  }))
+  expect(inRequests(batches).map((own) => own.map(({ partition }) => partition))).toEqual([[0, 1], [2], [3], [4]])
 })

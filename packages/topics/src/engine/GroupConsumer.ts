@@ -1,4 +1,5 @@
 /** A consumer of one topic: it prepares the topics, joins its group, and turns the member's orders into claims. */
+import { needing } from "@chronik-effect/client/admin/Denials.ts"
 import { readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -6,8 +7,9 @@ import { Member, type Notice } from "@chronik-effect/client/consume/Member.ts"
 import type { Order } from "@chronik-effect/client/consume/Membership.ts"
 import { Reader } from "@chronik-effect/client/consume/Reader.ts"
 import { RETENTION_MS } from "@chronik-effect/client/jobs/KeptJobs.ts"
-import { createLike, growLike, requireAccess } from "@chronik-effect/client/jobs/TopicSetup.ts"
+import { createLike, growLike, requireAccess, topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
+import { onGroup, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import { randomUUID } from "@chronik-effect/queue/api/Host.ts"
 import { TIMER_MS_MAX } from "@chronik-effect/queue/api/OptionChecks.ts"
 import * as Clock from "effect/Clock"
@@ -57,11 +59,12 @@ export class GroupConsumer implements Consumer {
   constructor(client: KafkaClient, options: JoinOptions) {
     this.#client = client
     this.#options = options
+    const reading = needing(client, onTopic("READ", options.topic), onGroup("READ", options.group))
     // After a defect, no fiber may go on with a partition that the group will give away.
     const abortAll = Effect.sync(() => {
       for (const claim of this.#claims.values()) claim.abort()
     })
-    this.ended = run(Effect.scoped(Effect.ensuring(this.#consume(), abortAll)))
+    this.ended = run(Effect.scoped(Effect.ensuring(reading(this.#consume()), abortAll)))
   }
 
   stop(timeoutMs?: number): void {
@@ -75,7 +78,13 @@ export class GroupConsumer implements Consumer {
     return Effect.gen({ self: this }, function* () {
       const [client, options] = [this.#client, this.#options]
       const { topic, group, deadLetter, stopTimeoutMs, onWarning } = options
-      const prepare = Effect.tap(ensureTopic(client, topic), () =>
+      const warnIfMissing = Effect.map(topicExists(client, topic), (exists) => {
+        if (!exists)
+          onWarning(
+            `Topic ${topic} does not exist, so the consumer tries to create it. Check the name if that is unexpected.`
+          )
+      })
+      const prepare = Effect.tap(Effect.andThen(warnIfMissing, ensureTopic(client, topic)), () =>
         deadLetter === undefined ? Effect.void : prepareDeadLetters(client, topic, deadLetter)
       )
       const found = yield* Effect.raceFirst(Deferred.await(this.#stopped), patiently(prepare, topic, onWarning))
