@@ -150,8 +150,11 @@ class Teller {
     if (errorCode === ErrorCode.NONE) {
       bank.ends(id, commits ? "committed" : "aborted")
       if (this.#versions.end === 5) this.#goOn(response)
-      if (sent._tag === "Success") return
-      return yield* sent.failure
+      if (sent._tag === "Failure") return yield* sent.failure
+      // Transactions v1 share an epoch, so a late copy of this request would end the next one too (KIP-890).
+      if (this.#versions.end < 5 && !isFirst)
+        return yield* clientError("timeout", `An EndTxn of ${id} may still arrive.`)
+      return
     }
     if (ENDED.has(errorCode) && (isFirst || !commits)) bank.ends(id, "aborted")
     return yield* brokerError(errorCode, `Ending ${id}`)
