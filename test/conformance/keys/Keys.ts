@@ -18,7 +18,7 @@ const KINDS = {
   topic: endsWith(String.raw`topic topicName topicNames \w*[tT]opic\w*.name responses.name results.name`),
   topicId: endsWith("topicId"),
   partition: endsWith("partition partitions partitionIndex partitionIndexes partitionId index"),
-  group: endsWith("groupId groupIds groups groupsNames"),
+  group: endsWith("groupId groupIds moreGroupIds groups groupsNames"),
   member: endsWith("memberId"),
   instance: endsWith("groupInstanceId instanceId"),
   coordinator: endsWith("coordinatorKeys coordinators.key"),

@@ -50,10 +50,10 @@ async function cutOver(name: string) {
 /** Delays the client's first config change until `action` is done. */
 async function beforeChange(client: KafkaClient, action: () => Promise<unknown>) {
   const connection = await run(client.any)
-  const request = connection.request.bind(connection)
-  connection.request = (api, ...rest) => {
+  const request = connection.requestIn.bind(connection)
+  connection.requestIn = (api, ...rest) => {
     if (api.name !== "IncrementalAlterConfigs") return request(api, ...rest)
-    connection.request = request
+    connection.requestIn = request
     return Effect.flatMap(Effect.promise(action), () => request(api, ...rest))
   }
 }
