@@ -127,15 +127,22 @@ it.each([true, false])(
   async (tells) => {
     const { root, run, denials } = await startShop([...TEAM, "describe --cluster"])
     await root.resetGroup({ group: "hr.workers", to: "latest", topics: [{ topic }], share: true })
-    const { request } = Connection.prototype
+    const { requestIn } = Connection.prototype
     // Apache Kafka ignores the tagged fields.
-    const spy = vi.spyOn(Connection.prototype, "request").mockImplementation(function (
+    const spy = vi.spyOn(Connection.prototype, "requestIn").mockImplementation(function (
       this: Connection,
       api,
+      version,
       value,
       ...rest
     ) {
-      return request.call(this, api, Object.assign({}, value, !tells && { onlyDescribable: false, list: "" }), ...rest)
+      return requestIn.call(
+        this,
+        api,
+        version,
+        Object.assign({}, value, !tells && { onlyDescribable: false, list: "" }),
+        ...rest
+      )
     })
     onTestFinished(() => spy.mockRestore())
     const directory = join(dirname(fileWith("")), "backup")

@@ -15,8 +15,8 @@ const wholeLists = (client: KafkaClient) =>
 /** Drops the tagged field, as Apache Kafka does. */
 const withoutTag = (client: KafkaClient) =>
   Effect.flatMap(client.any, (connection) => {
-    const request = connection.request.bind(connection)
-    connection.request = (api, value) => request(api, Object.assign({}, value, { list: "" }))
+    const request = connection.requestIn.bind(connection)
+    connection.requestIn = (api, version, value) => request(api, version, Object.assign({}, value, { list: "" }))
     return wholeLists(client)
   })
 

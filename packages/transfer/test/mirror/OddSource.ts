@@ -64,10 +64,10 @@ export const oddSource = async (pair: Pair, name: string, log: OddLog, configs: 
     Effect.map(dedicated(...args), (connection) => {
       const versionOf = connection.versionOf.bind(connection)
       connection.versionOf = (api) => (api.key === ListOffsetsApi.key && log.listVersion) || versionOf(api)
-      const request = connection.request.bind(connection)
-      connection.request = (api, value, waitMs) => {
+      const request = connection.requestIn.bind(connection)
+      connection.requestIn = (api, version, value, waitMs) => {
         const respond = api.key === FetchApi.key ? fetch : api.key === ListOffsetsApi.key ? list : undefined
-        return respond ? Effect.sync(() => respond(log, value as never) as never) : request(api, value, waitMs)
+        return respond ? Effect.sync(() => respond(log, value as never) as never) : request(api, version, value, waitMs)
       }
       return connection
     })

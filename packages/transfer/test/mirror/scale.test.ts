@@ -77,9 +77,9 @@ it("asks for producers although the last batches cannot be read, and calls a his
   const { mirrored } = await run(syncTopics(mirror))
   const bounds = await run(readBounds(source, mirrored))
   const connection = await run(source.atLeader("slow", 0, Effect.succeed))
-  const request = connection.request.bind(connection)
+  const request = connection.requestIn.bind(connection)
   const without = async (name: string) => {
-    connection.request = (api, ...rest) =>
+    connection.requestIn = (api, ...rest) =>
       api.name === name ? clientError("protocol", "The response is damaged.") : request(api, ...rest)
     return (await run(readHistories(mirror, mirrored, bounds))).get("slow")
   }

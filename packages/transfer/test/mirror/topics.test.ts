@@ -81,9 +81,9 @@ it("reports copies that do not fit the disks", async () => {
   const mirror = await open("queue")
   const [broker] = (await run(mirror.target.metadata([]))).brokers
   const connection = await run(Effect.provideService(mirror.target.advertised(broker!), ConnectionPurpose, "sizes"))
-  const request = connection.request.bind(connection)
+  const request = connection.requestIn.bind(connection)
   const full = { results: [{ topics: [], usableBytes: 1 }] }
-  connection.request = (api, ...rest) =>
+  connection.requestIn = (api, ...rest) =>
     Effect.map(request(api, ...rest), (found) => (api.name === "DescribeLogDirs" ? { ...found, ...full } : found))
   const { problems } = await run(planTopics(mirror))
   expect(problems).toEqual(reasons("disks have 1B free"))
