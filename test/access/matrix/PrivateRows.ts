@@ -11,6 +11,13 @@ const deleteUnread: Step = (f) =>
 
 export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
   reads("ImportBatches", IMPORT, { given, allowed, request: ({ topicId }) => ({ topicId }) }),
+  reads("ImportBatches", IMPORT, {
+    variant: "with a further partition",
+    from: 1,
+    given,
+    allowed,
+    request: ({ topicId }) => ({ topicId, more: [{ topicId, partition: 1 }] })
+  }),
   reads("CheckImportBacklog", IMPORT, { given, request: ({ topicId }) => ({ topicId }) }),
   reads("CommitMirrorOffsets", COMMIT, {
     given,
