@@ -98,7 +98,7 @@ export const startsOfLast = Effect.fnUntraced(function* (
   isolationLevel: number
 ) {
   const reader = new Reader(client, yield* Effect.scope, { isolationLevel, budgetBytes: BUDGET_BYTES })
-  const counts = logs.map((log) => new Count(log, records))
+  const counts = logs.map((log) => new Count(log, Math.max(0, records)))
   const each = (step: (count: Count) => Effect.Effect<void, ClientError>, concurrency: number | "unbounded") =>
     Effect.forEach(
       counts.filter(({ isDone }) => !isDone),

@@ -55,14 +55,14 @@ export class BrokenApis {
   readonly #working = new Set<string>()
   readonly #broken = new Set<string>()
 
-  /** Replaces the connection's `request`. `open` makes another connection to the same broker. */
+  /** Replaces the connection's `requestIn`, which every typed request passes. `open` makes another connection to the same broker. */
   watch(connection: Connection, open: Open): Connection {
     const { address } = connection
-    const request = connection.request.bind(connection)
+    const request = connection.requestIn.bind(connection)
     const turn = Semaphore.makeUnsafe(1)
     let hasBrokenHere = false
-    connection.request = (api, value, waitMs) => {
-      if (!OPTIONAL.has(api.name)) return request(api, value, waitMs)
+    connection.requestIn = (api, version, value, waitMs) => {
+      if (!OPTIONAL.has(api.name)) return request(api, version, value, waitMs)
       // A source may describe the configs of topics, but not those of brokers.
       const kind = `${api.name} ${Object(value).resources?.[0]?.resourceType}`
       const isMissing = (): boolean => this.#broken.has(`${address} ${kind}`) && !this.#working.has(kind)
@@ -74,13 +74,15 @@ export class BrokenApis {
           if (isMissing()) return yield* missing()
           // A request that has only lost its connection to a broken one gets another connection.
           if (this.#working.has(kind) && !hasBrokenHere) return yield* error
-          const response = yield* tryAlone(open, (at) => Effect.tap(at.request(api, value, waitMs), noteSuccess))
+          const response = yield* tryAlone(open, (at) =>
+            Effect.tap(at.requestIn(api, version, value, waitMs), noteSuccess)
+          )
           if (response !== undefined) return response
           hasBrokenHere = true
           this.#broken.add(`${address} ${kind}`)
           return yield* isMissing() ? missing() : error
         })
-      return Effect.suspend(() => (isMissing() ? missing() : request(api, value, waitMs))).pipe(
+      return Effect.suspend(() => (isMissing() ? missing() : request(api, version, value, waitMs))).pipe(
         Effect.tap(noteSuccess),
         Effect.catchIf(isBreak, (error) => turn.withPermit(examine(error)))
       )
