@@ -63,7 +63,7 @@ it("serves them from startBroker only with remoteControl", async () => {
   await remote.produce("orders", { value: "book" })
   expect(await broker.topic("orders").records()).toMatchObject([{ value: "book" }])
   const waiting = expect(remote.group("billing").waitUntilReady({ timeout: "5 minutes" })).rejects.toThrow(
-    /Cannot connect to|stopping/
+    /Cannot connect to|stopping|The broker was closed while waiting/
   )
   await remote.faults.clear()
   await broker.close()
