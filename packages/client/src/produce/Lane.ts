@@ -115,7 +115,7 @@ export class Lane {
     this.#waiting.add(pending)
   }
 
-  /** Drops what nobody wants. Returns whether anything is left to do. */
+  /** Drops the withdrawn records. Returns whether anything is left to do. */
   tidy(): boolean {
     if (this.inFlight === 0) this.#giveUpUnwanted()
     if (this.#waiting.first() !== undefined || this.#batches.length > 0) return true

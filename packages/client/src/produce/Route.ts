@@ -54,7 +54,7 @@ export class Route {
     else this.isDoubtful = true
   }
 
-  /** Drops what nobody wants. Returns whether anything is left to do. */
+  /** Drops the withdrawn records. Returns whether anything is left to do. */
   tidy(): boolean {
     for (const lane of this.busy) if (!lane.tidy()) this.busy.delete(lane)
     return this.intake.first() !== undefined || this.busy.size > 0

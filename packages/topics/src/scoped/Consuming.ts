@@ -66,7 +66,7 @@ export const consume = Effect.fnUntraced(function* <A, E, R>(
     "CLOSED",
     `The consumer of ${topic} has stopped, because the layer of its Topics is closed.`
   )
-  // In a layer, nobody may join the consumer's fiber, and the program would run on without it.
+  // A layer may never join the consumer's fiber, and the program would run on without it.
   const logFailure = (error: unknown) =>
     error === closed
       ? Effect.void
@@ -86,7 +86,7 @@ export const consume = Effect.fnUntraced(function* <A, E, R>(
         consumer.stop(timeoutMs)
         const left = yield* Effect.exit(attempt(() => consumer.ended))
         yield* Fiber.awaitAll(fibers)
-        // Nobody awaits the result of an interrupted fiber, so a failure of the stop needs the log.
+        // The result of an interrupted fiber is dropped, so a failure of the stop needs the log.
         if (left._tag === "Failure" && Exit.hasInterrupts(exit)) yield* Effect.logError(left.cause)
       })
   )

@@ -122,6 +122,7 @@ export function decodeSome<A>(
   }).pipe(
     // The caller's next call starts at that record, and gets the failure.
     Effect.catchCause((cause) => (decoded.length > 0 ? Effect.void : Effect.failCause(cause))),
+    // It has a record, because the failure of the first one is passed on.
     Effect.as(decoded as unknown as NonEmptyReadonlyArray<TopicRecord<A>>)
   )
 }

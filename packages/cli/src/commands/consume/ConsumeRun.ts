@@ -57,7 +57,7 @@ export class ConsumeRun {
     this.#feeds = new TopicFeeds(new Reader(client, client.scope, { isolationLevel, onWaiting, onCurrent }))
   }
 
-  /** Whether it has nothing to read for now. */
+  /** Whether no partition is being read. */
   get isIdle(): boolean {
     return this.#feeds.size === 0
   }
