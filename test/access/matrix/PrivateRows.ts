@@ -16,7 +16,7 @@ export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
     from: 1,
     given,
     allowed,
-    request: ({ topicId }) => ({ topicId, more: [{ topicId, partition: 1 }] })
+    request: ({ topicId }) => ({ topicId, more: [{ topicId }] })
   }),
   reads("CheckImportBacklog", IMPORT, { given, request: ({ topicId }) => ({ topicId }) }),
   reads("CommitMirrorOffsets", COMMIT, {
