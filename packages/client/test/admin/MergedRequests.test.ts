@@ -1,9 +1,11 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
+import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { PreviewConfigsApi } from "@chronik-effect/core/protocol/private/PreviewConfigs.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
+import { alterConfigs } from "../../src/admin/ConfigAdmin.ts"
 import { previewConfigs } from "../../src/admin/ConfigPreview.ts"
 import { merging } from "../../src/admin/MergedRequests.ts"
 import { deleteTopic, topicConfigs } from "../../src/admin/TopicAdmin.ts"
@@ -35,6 +37,24 @@ it("gives each task its own part of one response, and never an earlier response"
     ["b 1", "b 2"],
     ["a 1", "a 2"]
   ])
+})
+
+it("sends each change of one topic, and gives it its own response", () => {
+  const altering = on(IncrementalAlterConfigsApi, ({ resources }) => ({
+    responses: resources.map(({ resourceName, configs }) => ({
+      resourceName,
+      errorCode: configs[0]!.value === "bad" ? ErrorCode.INVALID_CONFIG : 0
+    }))
+  }))
+  const values = ["1", "bad", "2"]
+  const played = play([altering], (client) => {
+    const set = (value: string) =>
+      alterConfigs(client, { kind: "topic", name: "a" }, [{ _tag: "Set", name: "c", value }])
+    return together(values.map((value) => Effect.isSuccess(set(value))))
+  })
+  expect(played.result).toEqual([true, false, true])
+  const sent = requestsOf(played, IncrementalAlterConfigsApi).map(({ resources }) => resources[0]!.configs[0]!.value)
+  expect(sent.toSorted()).toEqual(values.toSorted())
 })
 
 it.each([5, 6])("merges deletions in version %i, and fails only the denied one", (version) => {

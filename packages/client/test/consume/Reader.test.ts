@@ -3,11 +3,14 @@ import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi, type FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import type { Connect } from "@chronik-effect/platform/net/NetClient.ts"
 import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Effect, type Scope } from "effect"
 import { expect, it } from "vitest"
 import type { ClientError } from "../../src/connection/ClientError.ts"
+import { makeKafkaClient } from "../../src/connection/KafkaClient.ts"
 import { type Feed, Reader, type ReaderOptions } from "../../src/consume/Reader.ts"
 import { TopicFeeds } from "../../src/consume/TopicFeeds.ts"
 import { BROKERS, ledBy, on, play, requestsOf } from "../MemoryCluster.ts"
@@ -19,6 +22,12 @@ class Topic {
   leaders: Array<number>
   readonly ends: Array<number>
   readonly frozen = new Set<number>()
+  /** The offsets at which a response ends, although the log goes on. */
+  withheld: ReadonlyArray<number> = []
+  /** The node of each open connection. */
+  readonly connected: Array<number> = []
+  brokers = BROKERS
+  cleanupPolicy = "delete"
   exists = true
   valueBytes = 1_000
   servedBytes = 0
@@ -36,6 +45,7 @@ class Topic {
         return { partitionIndex: partition, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
       const batches: Array<Uint8Array> = []
       for (let [baseOffset, own] = [fetchOffset, 0]; baseOffset < this.ends[partition]!; baseOffset++) {
+        if (this.withheld.includes(baseOffset)) break
         const batch = buildBatch([{ value: new Uint8Array(this.valueBytes) }], { baseOffset })
         own += batch.length
         if (bytes > 0 && (own > partitionMaxBytes || bytes + batch.length > maxBytes)) break
@@ -50,6 +60,14 @@ class Topic {
     return { responses: [{ topic: "t", partitions }] }
   }
 
+  #tracking(connect: Connect): Connect {
+    return (to, handlers) =>
+      Effect.map(connect(to, handlers), (socket) => {
+        this.connected.push(to.port)
+        return { ...socket, close: () => void this.connected.splice(this.connected.indexOf(to.port), 1) }
+      })
+  }
+
   /** Opens a feed for each partition. */
   read<A>(
     end: number,
@@ -58,9 +76,12 @@ class Topic {
   ) {
     const handlers = [
       on(MetadataApi, () => ({
-        brokers: BROKERS,
+        brokers: this.brokers,
         controllerId: 1,
         topics: [this.exists ? { name: "t", partitions: ledBy(...this.leaders) } : { name: "t", errorCode: 3 }]
+      })),
+      on(DescribeConfigsApi, () => ({
+        results: [{ configs: [{ name: "cleanup.policy", value: this.cleanupPolicy }] }]
       })),
       on(FetchApi, (request, node) => this.#fetch(request, node))
     ]
@@ -71,11 +92,12 @@ class Topic {
     }
     const played = play(
       handlers,
-      (client) =>
-        Effect.flatMap(Effect.scope, (scope) => {
-          const reader = new Reader(client, scope, options)
+      (_, connect) =>
+        Effect.gen({ self: this }, function* () {
+          const client = yield* makeKafkaClient({ bootstrap: "node:1", connect: this.#tracking(connect) })
+          const reader = new Reader(client, yield* Effect.scope, options)
           const range = { topic: "t", topicId: ZERO_UUID, from: 0, end }
-          return use(
+          return yield* use(
             this.leaders.map((_, partition) => reader.open({ ...range, partition })),
             reader
           )
@@ -121,7 +143,7 @@ it("reads a backlog beside a waiting fetch, although the buffer is full time and
   expect(played.seconds).toBe(0)
 })
 
-it("keeps to its budget while nobody takes, and serves the one feed that is taken from", () => {
+it("keeps to its budget while the other feeds are unread, and serves the one feed that is read", () => {
   const topic = new Topic(spread(30), 1_000)
   const budgetBytes = 1_000_000
   const played = topic.read(1_000, ([feed]) => Effect.tap(drain(feed!, 1_000), Effect.sleep(5_000)), { budgetBytes })
@@ -141,7 +163,7 @@ it("keeps to its budget if the batches of many partitions exceed their shares, a
   expect(result.servedBytes).toBeLessThan(6_000_000)
 })
 
-it("fetches the partition whose turn it is, although feeds that nobody takes from have used up the budget", () => {
+it("fetches the partition whose turn it is, although unread feeds have used up the budget", () => {
   const topic = Object.assign(new Topic(Array(50).fill(1), 2), { valueBytes: 100_000 })
   const use = Effect.fnUntraced(function* ([first]: ReadonlyArray<Feed>, reader: Reader) {
     yield* Effect.andThen(first!.take, Effect.sleep(5_000))
@@ -172,6 +194,36 @@ it("follows 100 partitions to a new leader with one lookup", () => {
     })
   )
   expect(played).toMatchObject({ result: Array(100).fill(2), lookups: 2 })
+})
+
+it.each([
+  ["closes its connection to a former leader that the cluster no longer lists", [1, 2], 0],
+  ["keeps its connection to a former leader that is still listed", [1, 2, 3], 1]
+])("%s", (_, listed, remaining) => {
+  const topic = new Topic([3], 1)
+  const toNode3 = (): number => topic.connected.filter((node) => node === 3).length
+  const use = Effect.fnUntraced(function* ([feed]: ReadonlyArray<Feed>) {
+    yield* feed!.take
+    const before = toNode3()
+    topic.brokers = BROKERS.filter(({ nodeId }) => listed.includes(nodeId))
+    topic.leaders[0] = 1
+    topic.ends[0] = 2
+    yield* feed!.take
+    return [before, toNode3()]
+  })
+  expect(topic.read(FOREVER, use).result).toEqual([1, remaining])
+})
+
+const failsWith = (advice: string) => ({ failure: { message: expect.stringContaining(advice) } })
+
+it.each([
+  ["passes over the gap at the end of a compacted log", "compact", [2, 3, 4], {}, { success: 2 }],
+  ["fails at that gap if it must not skip", "compact", [2, 3, 4], { skipsGap: false }, failsWith("compacted away")],
+  ["fails for withheld records of a log that is not compacted", "delete", [2, 3, 4], {}, failsWith("at offset 2")],
+  ["fails for withheld records that a batch follows", "compact", [2, 3], {}, failsWith("at offset 2")]
+])("%s", (_, cleanupPolicy, withheld, options, expected) => {
+  const topic = Object.assign(new Topic([1], 5), { cleanupPolicy, withheld })
+  expect(topic.read(5, ([feed]) => Effect.result(drain(feed!, 5)), options).result).toMatchObject(expected)
 })
 
 it("passes a silent leader, and turns to its successor before the timeout", () => {

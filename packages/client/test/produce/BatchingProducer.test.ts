@@ -5,7 +5,7 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import * as Batch from "@chronik-effect/core/record/RecordBatch.ts"
-import { Effect, Fiber } from "effect"
+import { Deferred, Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
 import { BatchingProducer, type Stored } from "../../src/produce/BatchingProducer.ts"
 import { BROKERS, ledBy, on, play, withTopics } from "../MemoryCluster.ts"
@@ -75,8 +75,8 @@ it.each<[string, Array<Fault>, ReturnType<typeof sendTwo>]>([
   expect(sendTwo(...faults)).toEqual(expected)
 })
 
-it("keeps the order of a key whose partition is missing from its recreated topic", () => {
-  const key = Uint8Array.of([1, 2, 3, 4, 5].find((byte) => partitionOfKey(Uint8Array.of(byte), 2) === 1)!)
+/** A topic with two partitions, which `recreate` replaces by one with a single partition. The log has the timestamps. */
+function recreatable() {
   let topic = { name: "t", topicId: "AAAAAAAAAAAAAAAAAAAAAQ", partitions: ledBy(1, 1) }
   const log: Array<number> = []
   const handlers = [
@@ -89,15 +89,47 @@ it("keeps the order of a key whose partition is missing from its recreated topic
       return { responses: [{ topicId: sent!.topicId, partitionResponses: [response] }] }
     })
   ]
+  const recreate = (): void => {
+    topic = { name: "t", topicId: "AAAAAAAAAAAAAAAAAAAAAg", partitions: ledBy(1) }
+  }
+  return { handlers, log, recreate }
+}
+
+it("keeps the order of a key whose partition is missing from its recreated topic", () => {
+  const key = Uint8Array.of([1, 2, 3, 4, 5].find((byte) => partitionOfKey(Uint8Array.of(byte), 2) === 1)!)
+  const { handlers, log, recreate } = recreatable()
   play(
     handlers,
     Effect.fnUntraced(function* (client) {
       const producer = new BatchingProducer(client, yield* Effect.scope)
       const sendAt = (timestamp: number) => Effect.delay(producer.send("t", { timestamp, key, value: null }), timestamp)
       yield* sendAt(0)
-      topic = { name: "t", topicId: "AAAAAAAAAAAAAAAAAAAAAg", partitions: ledBy(1) }
+      recreate()
       yield* Effect.forEach([1, 100], sendAt, { concurrency: 2 })
     })
   )
   expect(log).toEqual([0, 1, 100])
+})
+
+it("sends the records that a deleted topic has refused before those that arrive during the lookup of its successor", () => {
+  const { handlers, log, recreate } = recreatable()
+  const [lookingUp, arrived] = [Deferred.makeUnsafe<void>(), Deferred.makeUnsafe<void>()]
+  const beforeWrite = () =>
+    log.length === 0 ? Effect.void : Effect.andThen(Deferred.succeed(lookingUp, undefined), Deferred.await(arrived))
+  play(
+    handlers,
+    Effect.fnUntraced(function* (client) {
+      const producer = new BatchingProducer(client, yield* Effect.scope, { beforeWrite, batchBytesMax: 1 })
+      const send = (timestamp: number) =>
+        Effect.forkChild(producer.send("t", { timestamp, value: null }, { partition: 0 }), { startImmediately: true })
+      yield* Fiber.join(yield* send(0))
+      recreate()
+      const refused = yield* send(1)
+      yield* Deferred.await(lookingUp)
+      const later = yield* send(2)
+      yield* Deferred.succeed(arrived, undefined)
+      yield* Fiber.joinAll([refused, later])
+    })
+  )
+  expect(log).toEqual([0, 1, 2])
 })
