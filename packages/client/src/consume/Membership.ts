@@ -41,10 +41,10 @@ export interface Heard {
 }
 
 interface Claim {
-  phase: "locating" | "running" | "stopping" | "stopped" | "aborting"
-  /** Invariant: committed <= finished. */
+  readonly phase: "locating" | "running" | "stopping" | "stopped" | "aborting"
+  /** Invariant: committed <= finished. A claim that is stopped has offsets to commit. */
   finished: number
-  committed: number
+  readonly committed: number
 }
 
 /** A crash repeats what was finished during this time, and during the commit's round trip. */
@@ -61,6 +61,8 @@ export class Membership {
   /** No record may begin from this time on, because the session may be about to expire. */
   leaseEndMs: number = Number.NEGATIVE_INFINITY
   readonly #claims = new Map<number, Claim>()
+  /** Of the claims, so that the report of one partition costs no pass over all. */
+  readonly #counts = { locating: 0, running: 0, stopping: 0, stopped: 0, aborting: 0, dirty: 0 }
   #orders: Array<Order> = []
   #epoch = 0
   #assigned: ReadonlySet<number> = new Set()
@@ -73,7 +75,7 @@ export class Membership {
 
   /** Whether only commits stand between the member and its last step. */
   get isDrained(): boolean {
-    return this.#isLeaving && this.#claims.values().every(({ phase }) => phase === "stopped")
+    return this.#isLeaving && this.#counts.stopped === this.#claims.size
   }
 
   takeOrders(): ReadonlyArray<Order> {
@@ -85,18 +87,15 @@ export class Membership {
   next(nowMs: number): Step {
     const epoch = this.#epoch
     if (this.#isLeaving && this.#claims.size === 0) return { _tag: "Leave" }
-    if (this.#where(({ phase }) => phase === "aborting").length > 0)
-      return { _tag: "Wait", untilMs: Number.POSITIVE_INFINITY }
+    const { aborting, dirty, stopped, locating } = this.#counts
+    if (aborting > 0) return { _tag: "Wait", untilMs: Number.POSITIVE_INFINITY }
     if (nowMs < this.#resumeAtMs) return { _tag: "Wait", untilMs: this.#resumeAtMs }
-    const dirty = this.#where(isDirty)
-    const isAwaited = dirty.some((partition) => this.#claims.get(partition)!.phase === "stopped")
-    const commitAtMs = dirty.length === 0 ? Number.POSITIVE_INFINITY : isAwaited ? nowMs : this.#commitAtMs
-    const partitions = this.#where(({ phase }) => phase === "locating")
-    const positions = dirty.map((partition) => ({ partition, offset: this.#claims.get(partition)!.finished }))
+    const commitAtMs = dirty === 0 ? Number.POSITIVE_INFINITY : stopped > 0 ? nowMs : this.#commitAtMs
+    const positionOf = (partition: number): Position => ({ partition, offset: this.#claims.get(partition)!.finished })
     const due: ReadonlyArray<Step | false> = [
       nowMs >= this.#heartbeatAtMs && { _tag: "Heartbeat", epoch, owned: [...this.#claims.keys()] },
-      nowMs >= commitAtMs && { _tag: "Commit", epoch, positions },
-      partitions.length > 0 && { _tag: "Locate", epoch, partitions }
+      nowMs >= commitAtMs && { _tag: "Commit", epoch, positions: this.#where(isDirty).map(positionOf) },
+      locating > 0 && { _tag: "Locate", epoch, partitions: this.#where(({ phase }) => phase === "locating") }
     ]
     for (let left = due.length; left > 0; left--) {
       const step = due[this.#turn]
@@ -124,7 +123,7 @@ export class Membership {
   located(positions: ReadonlyArray<Position>): void {
     for (const { partition, offset } of positions) {
       if (this.#claims.get(partition)?.phase !== "locating") continue
-      this.#claims.set(partition, { phase: "running", finished: offset, committed: offset })
+      this.#put(partition, { phase: "running", finished: offset, committed: offset })
       this.#orders.push({ _tag: "Start", partition, offset })
     }
   }
@@ -135,7 +134,7 @@ export class Membership {
       const claim = this.#claims.get(partition)
       if (claim === undefined || claim.phase === "aborting") continue
       assert(offset <= claim.finished, "a commit covers only finished records")
-      claim.committed = offset
+      this.#put(partition, { ...claim, committed: offset })
     }
     this.#reconcile()
   }
@@ -155,14 +154,14 @@ export class Membership {
     this.#heartbeatAtMs = Number.NEGATIVE_INFINITY
     for (const [partition, claim] of this.#claims) {
       if (isWorking(claim)) {
-        this.#claims.set(partition, { phase: "aborting", finished: -1, committed: -1 })
+        this.#put(partition, { phase: "aborting", finished: -1, committed: -1 })
         this.#orders.push({ _tag: "Abort", partition })
-      } else if (claim.phase !== "aborting") this.#claims.delete(partition)
+      } else if (claim.phase !== "aborting") this.#put(partition, undefined)
     }
     return uncommitted
   }
 
-  /** Every record below `offset` is handled. Returns whether `next` may have another answer now. */
+  /** Every record below `offset` is handled. Returns whether a wait for `next` must end. */
   finish(partition: number, offset: number): boolean {
     const claim = this.#claims.get(partition)
     assert(claim !== undefined && claim.phase !== "locating" && claim.phase !== "stopped", "only work finishes records")
@@ -170,16 +169,17 @@ export class Membership {
     assert(offset >= claim.finished, "records are finished in order")
     const wasClean = !isDirty(claim)
     claim.finished = offset
-    return wasClean
+    return wasClean && isDirty(claim) && ++this.#counts.dirty === 1
   }
 
   /** The work on a partition has ended. If it had no order to, the member leaves, so that another takes over. */
   release(partition: number): void {
     const claim = this.#claims.get(partition)
     assert(claim !== undefined && claim.phase !== "locating" && claim.phase !== "stopped", "work ends once")
-    this.#isLeaving ||= claim.phase === "running"
-    claim.phase = "stopped"
-    this.#reconcile()
+    this.#put(partition, { ...claim, phase: "stopped" })
+    if (claim.phase === "running") return this.leave()
+    this.#giveUpIfDue(partition)
+    this.#claimIfDue(partition)
   }
 
   leave(): void {
@@ -188,25 +188,48 @@ export class Membership {
   }
 
   #where(holds: (claim: Claim) => boolean): Array<number> {
-    return [...this.#claims].flatMap(([partition, claim]) => (holds(claim) ? partition : []))
+    return [...this.#claims.keys()].filter((partition) => holds(this.#claims.get(partition)!))
+  }
+
+  /** Every change of a claim passes here, except that of `finish`. */
+  #put(partition: number, claim: Claim | undefined): void {
+    this.#count(this.#claims.get(partition), -1)
+    this.#count(claim, 1)
+    if (claim === undefined) this.#claims.delete(partition)
+    else this.#claims.set(partition, claim)
+  }
+
+  #count(claim: Claim | undefined, change: number): void {
+    if (claim === undefined) return
+    this.#counts[claim.phase] += change
+    if (isDirty(claim)) this.#counts.dirty += change
+  }
+
+  #isWanted(partition: number): boolean {
+    return !this.#isLeaving && this.#assigned.has(partition)
   }
 
   /** A change of the owned partitions is reported at once, because the group waits for it. */
   #reconcile(): void {
-    const isWanted = (partition: number): boolean => !this.#isLeaving && this.#assigned.has(partition)
-    for (const [partition, claim] of this.#claims) {
-      if (claim.phase === "running" && !isWanted(partition)) {
-        claim.phase = "stopping"
-        this.#orders.push({ _tag: "Stop", partition })
-      }
-      if (claim.phase === "stopped" ? isDirty(claim) : claim.phase !== "locating" || isWanted(partition)) continue
-      this.#claims.delete(partition)
-      if (!this.#isLeaving) this.#heartbeatAtMs = Number.NEGATIVE_INFINITY
+    for (const partition of this.#claims.keys()) this.#giveUpIfDue(partition)
+    for (const partition of this.#assigned) this.#claimIfDue(partition)
+    assert(this.#counts.dirty === this.#where(isDirty).length, "every finished offset is due for a commit")
+  }
+
+  #giveUpIfDue(partition: number): void {
+    const claim = this.#claims.get(partition)!
+    if (claim.phase === "running" && !this.#isWanted(partition)) {
+      this.#put(partition, { ...claim, phase: "stopping" })
+      this.#orders.push({ _tag: "Stop", partition })
     }
-    for (const partition of this.#assigned) {
-      if (!isWanted(partition) || this.#claims.has(partition)) continue
-      this.#claims.set(partition, { phase: "locating", finished: -1, committed: -1 })
-      this.#heartbeatAtMs = Number.NEGATIVE_INFINITY
-    }
+    if (claim.phase === "stopped" ? isDirty(claim) : claim.phase !== "locating" || this.#isWanted(partition)) return
+    this.#put(partition, undefined)
+    if (!this.#isLeaving) this.#heartbeatAtMs = Number.NEGATIVE_INFINITY
+  }
+
+  #claimIfDue(partition: number): void {
+    if (!this.#isWanted(partition) || this.#claims.has(partition)) return
+    this.#put(partition, { phase: "locating", finished: -1, committed: -1 })
+    this.#heartbeatAtMs = Number.NEGATIVE_INFINITY
   }
 }
