@@ -21,7 +21,7 @@ const copy = (records: Uint8Array): Uint8Array => new Uint8Array(records)
 export interface Owner<L extends Lane> {
   readonly client: KafkaClient
   readonly scope: Scope.Scope
-  readonly options: Omit<ReadOptions, "maxBytes">
+  readonly options: Omit<ReadOptions, "maxBytes"> & { readonly isPaused?: () => boolean }
   readonly shareBytes: () => number
   readonly isFull: () => boolean
   /** Gets a result for each range of a fetch that began at `startMs`. */
@@ -63,7 +63,7 @@ export class LeaderLines<L extends Lane> {
   }
 
   #serve(line: "main" | "side", scope: Scope.Scope): Effect.Effect<void> {
-    const { client, shareBytes, isFull } = this.#owner
+    const { client, options, shareBytes, isFull } = this.#owner
     const connection = new SharedConnection(
       (onNegotiated) => client.dedicated(this.#address, { onNegotiated, reuseFrames: true }),
       scope
@@ -74,6 +74,7 @@ export class LeaderLines<L extends Lane> {
         // The ranges that are opened or taken from in this turn share the request.
         yield* Effect.yieldNow
         this.#work[line].closeUnsafe()
+        if (options.isPaused?.()) continue
         const situation = { shareBytes: shareBytes(), isFull: isFull(), isMainWaiting: this.#isMainWaiting }
         const plan = planFetch(line, this.lanes, situation)
         if (plan === undefined) continue

@@ -39,6 +39,8 @@ export interface ReaderOptions
   readonly skipsGap?: boolean | undefined
   /** Default: 32 MiB. */
   readonly budgetBytes?: number
+  /** While it is true, no fetch begins, not even for an awaited read. Call `wake` afterwards. For ranges without an end. */
+  readonly isPaused?: () => boolean
 }
 
 export interface Feed {
@@ -133,6 +135,11 @@ export class Reader {
     })
   }
 
+  /** Looks for ranges to fetch at every leader. */
+  wake(): void {
+    for (const leader of this.#leaders.values()) leader.wake()
+  }
+
   readonly #start: Effect.Effect<void> = Effect.withFiber(({ context }) => {
     if (this.#fork !== undefined) return Effect.void
     this.#fork = (loop) =>
@@ -152,7 +159,7 @@ export class Reader {
     const read = lane.shift()
     if (read === undefined) return undefined
     this.#bufferedBytes -= heldBytes - lane.bufferedBytes
-    if (wasFull && !this.#owner.isFull()) for (const leader of this.#leaders.values()) leader.wake()
+    if (wasFull && !this.#owner.isFull()) this.wake()
     if (lane.isFetched && !lane.hasRead) this.#lanes.delete(lane)
     else if (!lane.isFetching && hasRoom(lane, this.#owner.shareBytes())) lane.leader?.wake()
     return read

@@ -3,6 +3,7 @@ import { brokerError, type ClientError } from "@chronik-effect/client/connection
 import type { Member } from "@chronik-effect/client/consume/Member.ts"
 import type { Range, RangeRead } from "@chronik-effect/client/consume/RangeRead.ts"
 import type { Feed, Reader } from "@chronik-effect/client/consume/Reader.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { command, nameOr } from "@chronik-effect/core/text/Command.ts"
 import * as Deferred from "effect/Deferred"
@@ -10,16 +11,25 @@ import * as Effect from "effect/Effect"
 import type * as Exit from "effect/Exit"
 import type * as Fiber from "effect/Fiber"
 import type { Claim, JoinOptions, Page, Problem } from "../api/Engine.ts"
-import { pagesOf } from "./Pages.ts"
+import { type DecodedPage, pagesOf } from "./Pages.ts"
 import { run } from "./Problems.ts"
 import type { SpareBuffers } from "./SpareBuffers.ts"
+import type { WorkBudget } from "./WorkBudget.ts"
 
 export interface ClaimParts extends Pick<JoinOptions, "topic" | "group" | "onClaim" | "onWarning"> {
   readonly topicId: string
   readonly member: Member
   readonly reader: Reader
   readonly buffers: SpareBuffers
+  readonly budget: WorkBudget<Claim>
   readonly onRelease: (partition: number) => void
+}
+
+interface Reading {
+  readonly read: RangeRead
+  readonly pages: Iterator<DecodedPage | Problem>
+  /** Whether its last page has been taken. */
+  isOver: boolean
 }
 
 export class PartitionClaim implements Claim {
@@ -33,8 +43,9 @@ export class PartitionClaim implements Claim {
   #feed: Feed | undefined
   /** Where the feed's next read starts. */
   #range: Range | undefined
-  #read: RangeRead | undefined
-  #pages: Iterator<Page | Problem> | undefined
+  #reading: Reading | undefined
+  /** Ends the wait for a turn. */
+  #endWait: (() => void) | undefined
   #interrupt: (() => void) | undefined
   #isReleased = false
 
@@ -88,23 +99,39 @@ export class PartitionClaim implements Claim {
   }
 
   async take(): Promise<Page | undefined> {
-    while (!this.isStopping) {
-      const next = this.#pages?.next()
-      if (next?.done === false) {
-        if ("_tag" in next.value) throw next.value
-        return next.value
-      }
-      if (this.#read !== undefined) this.#parts.buffers.giveBack(this.#read)
-      this.#read = this.#pages = undefined
-      const taking = Effect.flatMap(Deferred.await(this.#opened), ({ take }) => Effect.mapError(take, this.#explain))
-      const read = await run(this.#unlessStopped(taking))
-      if (read === undefined) break
-      const range = this.#range!
-      this.#range = { ...range, from: read.nextOffset }
-      this.#read = read
-      this.#pages = pagesOf(range, read, this.#advice)
+    const { budget, buffers } = this.#parts
+    budget.release(this)
+    if (this.#reading?.isOver) {
+      buffers.giveBack(this.#reading.read)
+      this.#reading = undefined
     }
-    return undefined
+    if (!this.isStopping) this.#reading ??= await this.#takeRead()
+    if (this.isStopping) return undefined
+    await new Promise<void>((resolve) => {
+      this.#endWait = resolve
+      budget.request(this, resolve)
+    })
+    return this.isStopping ? undefined : this.#nextPage(this.#reading!)
+  }
+
+  /** Returns undefined only if the claim is stopping. */
+  async #takeRead(): Promise<Reading | undefined> {
+    const taking = Effect.flatMap(Deferred.await(this.#opened), ({ take }) => Effect.mapError(take, this.#explain))
+    const read = await run(this.#unlessStopped(taking))
+    if (read === undefined) return undefined
+    const range = this.#range!
+    this.#range = { ...range, from: read.nextOffset }
+    return { read, pages: pagesOf(range, read, this.#advice), isOver: false }
+  }
+
+  #nextPage(reading: Reading): Page {
+    const next = reading.pages.next()
+    assert(next.done !== true, "the last page of a read reaches its end")
+    const page = next.value
+    if ("_tag" in page) throw page
+    reading.isOver = page.end === reading.read.nextOffset
+    this.#parts.budget.resize(this, reading.read.receivedBytes + page.decodedBytes)
+    return page
   }
 
   finish(offset: number): void {
@@ -115,6 +142,7 @@ export class PartitionClaim implements Claim {
     this.#isReleased = true
     this.#beginStop()
     this.#feed?.close()
+    this.#parts.budget.release(this)
     for (const timer of this.#timers) timer.interruptUnsafe()
     this.#parts.onRelease(this.partition)
   }
@@ -122,6 +150,7 @@ export class PartitionClaim implements Claim {
   #beginStop(): void {
     this.isStopping = true
     Deferred.doneUnsafe(this.#stopped, Effect.undefined)
+    this.#endWait?.()
   }
 
   #unlessStopped<A, E>(wait: Effect.Effect<A, E>): Effect.Effect<A | undefined, E> {

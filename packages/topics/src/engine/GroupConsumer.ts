@@ -23,6 +23,7 @@ import { type ClaimParts, PartitionClaim } from "./Claims.ts"
 import { run } from "./Problems.ts"
 import { SpareBuffers } from "./SpareBuffers.ts"
 import { patiently, stillExisting, warnOfWaits } from "./Waiting.ts"
+import { WorkBudget } from "./WorkBudget.ts"
 
 const IDLE_CHECK_MS = 2_000
 
@@ -103,12 +104,14 @@ export class GroupConsumer implements Consumer {
         onNotice: (notice) => onWarning(noticeText(options, notice))
       })
       const buffers = new SpareBuffers()
-      const reader = new Reader(client, scope, { copy: buffers.copy, onWaiting: warnOfWaits(onWarning) })
+      const budget: ClaimParts["budget"] = new WorkBudget(() => reader.wake())
+      const isPaused = (): boolean => budget.isFull
+      const reader = new Reader(client, scope, { copy: buffers.copy, onWaiting: warnOfWaits(onWarning), isPaused })
       const onRelease = (partition: number): void => {
         this.#claims.delete(partition)
         member.release(partition)
       }
-      const parts: ClaimParts = { ...options, topicId, member, reader, buffers, onRelease }
+      const parts: ClaimParts = { ...options, topicId, member, reader, buffers, budget, onRelease }
       this.#member = member
       // A group takes away the partitions of a deleted topic, so no fetch is left to notice the deletion.
       const check = Effect.suspend(() =>

@@ -7,27 +7,52 @@ import { problemOf } from "./Problems.ts"
 
 /** A page ends with the batch that reaches this size. */
 const PAGE_BYTES = 256 * 1024
+/** The memory of a decoded record or header, besides its bytes. */
+const OBJECT_BYTES = 100
+
+export interface DecodedPage extends Page {
+  /** The memory that the page needs besides its read. */
+  readonly decodedBytes: number
+}
+
+interface Draft {
+  readonly records: Array<Stored>
+  /** Of the records that are in the range. */
+  size: number
+  decodedBytes: number
+}
 
 const NO_HEADERS: Stored["headers"] = []
 
-/** Returns the size of the batch's records that are in the range. */
-function addRecords(records: Array<Stored>, batch: Uint8Array, { from, end }: Range): number | ClientError {
+function addRecords(draft: Draft, batch: Uint8Array, { from, end }: Range): ClientError | undefined {
   const reader = recordsOf(batch, 0)
   if (reader instanceof ClientError) return reader
   const bytes = Buffer.from(reader.bytes.buffer, reader.bytes.byteOffset, reader.bytes.length)
-  let size = 0
+  if (bytes.buffer !== batch.buffer) draft.decodedBytes += bytes.length
   while (reader.next()) {
     const { offset, timestamp, keyStart, keyLength, valueStart, valueLength } = reader
     if (offset < from || offset >= end) continue
     const headers = reader.headersCount === 0 ? NO_HEADERS : reader.headers()
-    records.push({ offset, timestamp, bytes, keyStart, keyLength, valueStart, valueLength, headers })
-    size += reader.sizeInBytes
+    draft.records.push({ offset, timestamp, bytes, keyStart, keyLength, valueStart, valueLength, headers })
+    draft.size += reader.sizeInBytes
+    draft.decodedBytes += OBJECT_BYTES * (1 + headers.length)
   }
-  return reader.malformed ? clientError("protocol", `A batch is malformed: ${reader.problem}.`) : size
+  return reader.malformed ? clientError("protocol", `A batch is malformed: ${reader.problem}.`) : undefined
+}
+
+/** Empties the draft, so that it does not keep the records in memory until the next page. */
+function takePage(draft: Draft, partition: number, end: number): DecodedPage {
+  const { decodedBytes } = draft
+  draft.size = draft.decodedBytes = 0
+  return { partition, records: draft.records.splice(0), end, decodedBytes }
 }
 
 /** `range` starts where the read did. `advice` says how to go on without deleted records. */
-export function* pagesOf(range: Range, read: RangeRead, advice: (start: number) => string): Generator<Page | Problem> {
+export function* pagesOf(
+  range: Range,
+  read: RangeRead,
+  advice: (start: number) => string
+): Generator<DecodedPage | Problem> {
   const { topic, partition, from } = range
   const end = Math.min(read.nextOffset, range.end)
   if (read.state === "deleted") {
@@ -37,17 +62,11 @@ export function* pagesOf(range: Range, read: RangeRead, advice: (start: number) 
     const reason = { _tag: "records-deleted", topic, partition, from, end }
     return yield { _tag: "Problem", code: "RECORDS_DELETED", message, reason }
   }
-  let records: Array<Stored> = []
-  let bytes = 0
+  const draft: Draft = { records: [], size: 0, decodedBytes: 0 }
   for (const batch of read.batches) {
-    if (bytes >= PAGE_BYTES) {
-      yield { partition, records, end: records.at(-1)!.offset + 1 }
-      records = []
-      bytes = 0
-    }
-    const added = addRecords(records, batch, range)
-    if (typeof added === "number") bytes += added
-    else return yield problemOf(added.with({ message: `${topic}-${partition}: ${added.message}` }))
+    if (draft.size >= PAGE_BYTES) yield takePage(draft, partition, draft.records.at(-1)!.offset + 1)
+    const error = addRecords(draft, batch, range)
+    if (error !== undefined) return yield problemOf(error.with({ message: `${topic}-${partition}: ${error.message}` }))
   }
-  yield { partition, records, end }
+  yield takePage(draft, partition, end)
 }

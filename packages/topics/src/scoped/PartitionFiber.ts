@@ -42,6 +42,8 @@ export interface Work<A, E, R> {
 
 type Failure<E> = E | Schema.SchemaError
 
+const NO_PAGE: Page = { partition: -1, records: [], end: -1 }
+
 function deadLetterOf(original: Stored, group: string, error: RecordError<unknown>): Content {
   const { topic, partition, offset, attempts } = error
   const fields = {
@@ -62,7 +64,7 @@ export class PartitionFiber<A, E, R> {
   readonly #claim: Claim
   /** Unlike a promise, it forgets a wait that is interrupted. */
   readonly #stopping = Deferred.makeUnsafe<undefined>()
-  #page: Page
+  #page = NO_PAGE
   /** The index in the page of the first record that is not finished. */
   #at = 0
   /** The number of records in the current attempt. */
@@ -71,7 +73,6 @@ export class PartitionFiber<A, E, R> {
   constructor(work: Work<A, E, R>, claim: Claim) {
     this.#work = work
     this.#claim = claim
-    this.#page = { partition: claim.partition, records: [], end: -1 }
     void claim.stopping.then(() => Deferred.doneUnsafe(this.#stopping, Effect.undefined))
   }
 
@@ -88,18 +89,26 @@ export class PartitionFiber<A, E, R> {
         step: () => this.#finish()
       })
     )
-    for (let page = yield* this.#take; page !== undefined; page = yield* this.#take) {
-      this.#page = page
+    while (yield* this.#turnPage) {
       for (this.#at = 0; isInPage();) {
         const exit = yield* Effect.exit(handleMany)
         if (exit._tag === "Failure" ? !(yield* this.#recover(exit.cause)) : isInPage() && !(yield* this.#mayBegin))
           return
       }
-      claim.finish(page.end)
+      claim.finish(this.#page.end)
+      // The wait for the next page can be long, and no budget counts this one meanwhile.
+      this.#page = NO_PAGE
     }
   })
 
-  readonly #take: Effect.Effect<Page | undefined, TopicError> = attempt(() => this.#claim.take())
+  /** Returns false if the claim is stopping. */
+  readonly #turnPage: Effect.Effect<boolean, TopicError> = Effect.map(
+    attempt(() => this.#claim.take()),
+    (page) => {
+      this.#page = page ?? NO_PAGE
+      return page !== undefined
+    }
+  )
 
   readonly #mayBegin: Effect.Effect<boolean> = Effect.map(
     Effect.promise(() => this.#claim.awaitLease()),
