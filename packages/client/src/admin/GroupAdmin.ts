@@ -361,39 +361,43 @@ function committedIn(
   return offsets.sort(byTopicPartition)
 }
 
+type NewOffsets = ReadonlyArray<TopicPartition & { readonly offset: number; readonly metadata?: string }>
+
 /** Commits offsets from outside the group. The broker accepts them only while the group has no members. */
 export const setGroupOffsets = (
   client: KafkaClient,
   groupId: string,
-  offsets: ReadonlyArray<TopicPartition & { readonly offset: number; readonly metadata?: string }>
+  offsets: NewOffsets
 ): Effect.Effect<void, ClientError> =>
-  client.at(toGroup(groupId), (connection) =>
-    Effect.gen(function* () {
-      const offered = connection.versionOf(OffsetCommitApi)
-      if (typeof offered !== "number") return yield* offered
-      const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, partitions]) => ({
-        name,
-        partitions: partitions.map(({ partition, offset, metadata = "" }) => ({
-          partitionIndex: partition,
-          committedOffset: offset,
-          committedMetadata: metadata
-        }))
-      }))
-      const response = yield* connection.requestIn(OffsetCommitApi, Math.min(offered, BY_NAME_MAX), { groupId, topics })
-      for (const { name, partitions } of response.topics) {
-        for (const { partitionIndex, errorCode } of partitions) {
-          if (errorCode !== ErrorCode.NONE) {
-            return yield* brokerError(
-              errorCode,
-              `Committing the offset of ${name}-${partitionIndex} for ${groupId}`,
-              null,
-              [onGroup("READ", groupId), onTopic("READ", name)]
-            )
-          }
-        }
-      }
-    })
-  )
+  client.at(toGroup(groupId), (connection) => setGroupOffsetsAt(connection, groupId, offsets))
+
+/** Like `setGroupOffsets`, at the coordinator. */
+export const setGroupOffsetsAt = Effect.fnUntraced(function* (
+  connection: Connection,
+  groupId: string,
+  offsets: NewOffsets
+): Effect.fn.Return<void, ClientError> {
+  const offered = connection.versionOf(OffsetCommitApi)
+  if (typeof offered !== "number") return yield* offered
+  const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, partitions]) => ({
+    name,
+    partitions: partitions.map(({ partition, offset, metadata = "" }) => ({
+      partitionIndex: partition,
+      committedOffset: offset,
+      committedMetadata: metadata
+    }))
+  }))
+  const response = yield* connection.requestIn(OffsetCommitApi, Math.min(offered, BY_NAME_MAX), { groupId, topics })
+  for (const { name, partitions } of response.topics) {
+    for (const { partitionIndex, errorCode } of partitions) {
+      if (errorCode === ErrorCode.NONE) continue
+      return yield* brokerError(errorCode, `Committing the offset of ${name}-${partitionIndex} for ${groupId}`, null, [
+        onGroup("READ", groupId),
+        onTopic("READ", name)
+      ])
+    }
+  }
+})
 
 /**
  * Deletes groups with one request to the coordinator of the first, and returns each group's error. It retries only for

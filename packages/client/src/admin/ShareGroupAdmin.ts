@@ -7,7 +7,10 @@ import {
   DescribeShareGroupOffsetsApi,
   type DescribeShareGroupOffsetsResponse
 } from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
-import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
+import {
+  AlterShareGroupOffsetsApi,
+  type AlterShareGroupOffsetsResponse
+} from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { DeleteShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/92_DeleteShareGroupOffsets.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
@@ -103,28 +106,42 @@ export const shareOffsets = (
     startOffsetsIn(groupId, groups[0])
   )
 
+const alterationOf = (groupId: string, offsets: ReadonlyArray<StartOffset>) => ({
+  groupId,
+  topics: [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topicName, partitions]) => ({
+    topicName,
+    partitions: partitions.map(({ partition, offset }) => ({ partitionIndex: partition, startOffset: offset }))
+  }))
+})
+
+const checkAltered = Effect.fnUntraced(function* (
+  groupId: string,
+  response: AlterShareGroupOffsetsResponse
+): Effect.fn.Return<void, ClientError> {
+  for (const { topicName, partitions } of (yield* checked(`Group ${groupId}`, response)).responses) {
+    for (const one of partitions) {
+      yield* checked(`Setting the start offset of ${topicName}-${one.partitionIndex} for ${groupId}`, one)
+    }
+  }
+})
+
 /** Sets start offsets and forgets all deliveries in those partitions. The group must be empty, or not exist yet. */
 export const setShareOffsets = (
   client: KafkaClient,
   groupId: string,
   offsets: ReadonlyArray<StartOffset>
-): Effect.Effect<void, ClientError> => {
-  const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topicName, partitions]) => ({
-    topicName,
-    partitions: partitions.map(({ partition, offset }) => ({ partitionIndex: partition, startOffset: offset }))
-  }))
-  return client.send(
-    AlterShareGroupOffsetsApi,
-    { groupId, topics },
-    Effect.fnUntraced(function* (response) {
-      for (const { topicName, partitions } of (yield* checked(`Group ${groupId}`, response)).responses) {
-        for (const one of partitions) {
-          yield* checked(`Setting the start offset of ${topicName}-${one.partitionIndex} for ${groupId}`, one)
-        }
-      }
-    })
+): Effect.Effect<void, ClientError> =>
+  client.send(AlterShareGroupOffsetsApi, alterationOf(groupId, offsets), (response) => checkAltered(groupId, response))
+
+/** Like `setShareOffsets`, at the coordinator. */
+export const setShareOffsetsAt = (
+  connection: Connection,
+  groupId: string,
+  offsets: ReadonlyArray<StartOffset>
+): Effect.Effect<void, ClientError> =>
+  Effect.flatMap(connection.request(AlterShareGroupOffsetsApi, alterationOf(groupId, offsets)), (response) =>
+    checkAltered(groupId, response)
   )
-}
 
 /** Deletes an empty group's state for all partitions of a topic. */
 export const deleteShareOffsets = (

@@ -4,6 +4,7 @@
  */
 
 import { END, PAGED, readOffsets } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { merging } from "@chronik-effect/client/admin/MergedRequests.ts"
 import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -45,6 +46,7 @@ import {
   topicConflict
 } from "./RestorePlan.ts"
 import { performSteps } from "./RestoreSteps.ts"
+import { reviewEach } from "./ReviewEach.ts"
 
 type Failure = ClientError | TransferError | ArchiveError | StoreError
 
@@ -76,13 +78,10 @@ export const checkArchiveRestore = Effect.fnUntraced(function* (
   if (targets.length > 0) yield* obstacles.check(checkSupport(client, targets[0]!.name))
   if (!options.allowUnprotected) yield* obstacles.check(checkProtection(client, targets))
   const review: Review = { destination: yield* destinationOf(client, cluster.brokers), options, progress, obstacles }
-  const plans: Array<Plan> = []
-  for (const target of targets) {
-    const found = existing.find(({ name }) => name === target.name)
-    const saved = { ...shapeOf(target), existing: found, current: sources.get(target.name) }
-    if (found !== undefined) yield* obstacles.check(checkExisting(client, saved, found, options))
-    plans.push((yield* obstacles.check(planConfigs(client, saved, found, review))) ?? saved)
-  }
+  const byName = new Map(existing.map((topic) => [topic.name, topic]))
+  const plans = yield* reviewEach(targets, review, (target, own) =>
+    planTopic(client, { ...shapeOf(target), existing: byName.get(target.name), current: sources.get(target.name) }, own)
+  )
   const begun = new Set(plans.filter(isBegun).map(({ name }) => name))
   const { warn } = progress
   const policy = { skips: options.skipsDamaged === true, flag: "--skip-damaged", warn }
@@ -123,6 +122,17 @@ export const checkArchiveRestore = Effect.fnUntraced(function* (
   return { outline, run }
 })
 
+const planTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  saved: Plan,
+  review: Review
+): Effect.fn.Return<Plan, ClientError | TransferError> {
+  const { existing } = saved
+  const { obstacles, options } = review
+  if (existing !== undefined) yield* obstacles.check(checkExisting(client, saved, existing, options))
+  return (yield* obstacles.check(planConfigs(client, saved, existing, review))) ?? saved
+})
+
 interface Work {
   readonly canOffload: boolean
   readonly plans: ReadonlyArray<Plan>
@@ -139,7 +149,7 @@ const copyTopics = Effect.fnUntraced(function* (
   const filled = plans.map((plan) => ({ ...plan, isTiered: canOffload && hasTier(plan.configs) }))
   for (const { point, losses } of parts) {
     const own = filled.filter((plan) => plan.point === point)
-    yield* copyLogs(client, store, point, own, progress, losses)
+    yield* merging(copyLogs(client, store, point, own, progress, losses))
   }
 })
 
@@ -200,8 +210,8 @@ const checkExisting = Effect.fnUntraced(function* (
   client: KafkaClient,
   plan: Plan,
   existing: TopicMetadata,
-  { replicationFactor }: ArchiveOptions
-): Effect.fn.Return<void, Failure> {
+  { replicationFactor }: Review["options"]
+): Effect.fn.Return<void, ClientError | TransferError> {
   const { name, topic, current } = plan
   const conflict = (reason: string) => Effect.fail(topicConflict(topic.name, name, reason))
   yield* checkSource(plan)

@@ -1,21 +1,22 @@
 /** Checks the groups of a restore, from a backup or an archive, and plans their offsets and configs. */
 
-import { type DescribedGroup, describeGroupsAt } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import {
-  type GroupRef,
-  resolveFound,
-  type StoredOffset,
-  storeOffsets
-} from "@chronik-effect/client/admin/GroupPositions.ts"
+  type DescribedGroup,
+  describeGroupsAt,
+  setGroupOffsetsAt,
+  type TopicPartition
+} from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { type GroupRef, resolveFound, type StoredOffset } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { offsetsOfGroups } from "@chronik-effect/client/admin/GroupReader.ts"
 import { askAboutGroups, type ByGroup, resultOf } from "@chronik-effect/client/admin/GroupRouting.ts"
 import { PAGED, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { forEachMerged } from "@chronik-effect/client/admin/MergedRequests.ts"
-import { lookUpShareGroups, type ShareLookup } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { lookUpShareGroups, type ShareLookup, setShareOffsetsAt } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { isError } from "@chronik-effect/client/connection/Leaders.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import { TransferError } from "../errors/TransferError.ts"
 import { warnOf } from "../import/CopyReason.ts"
@@ -26,6 +27,10 @@ import type { Review } from "./RestorePlan.ts"
 import type { PlannedGroups } from "./RestoreSteps.ts"
 import { reviewEach } from "./ReviewEach.ts"
 import { restoreShareConfigs } from "./ShareGroupConfigs.ts"
+
+/** Each page has the client's timeout for its retries. */
+const COMMITS_PER_PAGE = 128
+const COMMITS_AT_ONCE = 16
 
 export interface SavedGroups {
   /** These have the topics' new names. */
@@ -47,22 +52,18 @@ export const planGroups = Effect.fnUntraced(function* (
   const refs = Array.from(byGroup.keys(), refOf)
   const found = yield* readGroups(client, refs)
   const commits = yield* reviewEach(refs, review, (ref, own) =>
-    own.obstacles.check(planGroup(client, { ref, saved: byGroup.get(ref.groupId)!, found, finished }, own))
+    own.obstacles.check(planGroup({ ref, saved: byGroup.get(ref.groupId)!, found, finished }, own))
   )
   const groups = commits.flatMap((commit) => (commit?.length ? [commit] : []))
+  const late = groups.flat().filter(({ topic }) => finished.has(topic))
+  yield* review.obstacles.check(warnOfDeleted(client, late, progress))
   yield* checkGroupAccess(
     client,
     groups.map((commit) => commit[0]!.group),
     review
   )
-  // Kafka's protocol commits the offsets of one group per request.
-  const commit = Effect.forEach(groups, (saved) => {
-    const { group } = saved[0]!
-    return Effect.mapError(storeOffsets(client, refOf(group), saved), (error) =>
-      error.code === ErrorCode.UNKNOWN_MEMBER_ID || error.code === ErrorCode.NON_EMPTY_GROUP
-        ? new TransferError({ _tag: "group-in-use", group })
-        : error
-    )
+  const commit = Effect.forEach(chunksOf(groups, COMMITS_PER_PAGE), (page) => commitPage(client, page, shareIds), {
+    discard: true
   })
   const isFull = options.withGroups && options.topics.size === 0
   const configure = Effect.asVoid(
@@ -72,6 +73,29 @@ export const planGroups = Effect.fnUntraced(function* (
     )
   )
   return { count: groups.length, topics: new Set(groups.flat().map(({ topic }) => topic)), commit, configure }
+})
+
+/** Kafka's protocol commits the offsets of one group per request, so the groups share only the lookup of their coordinators. */
+const commitPage = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  page: ReadonlyArray<ReadonlyArray<SavedOffset>>,
+  shareIds: ReadonlySet<string>
+): Effect.fn.Return<void, ClientError | TransferError> {
+  const byGroup = new Map(page.map((saved) => [saved[0]!.group, saved]))
+  const results = yield* askAboutGroups<void>(client, [...byGroup.keys()], (connection, ids) => {
+    const commit = (id: string): Effect.Effect<void | ClientError, ClientError> =>
+      Effect.catch(
+        (shareIds.has(id) ? setShareOffsetsAt : setGroupOffsetsAt)(connection, id, byGroup.get(id)!),
+        (error) => (error.kind === "broker" ? Effect.succeed(error) : Effect.fail(error))
+      )
+    const all = Effect.forEach(ids, commit, { concurrency: COMMITS_AT_ONCE })
+    return Effect.map(all, (errors) => new Map(ids.map((id, at) => [id, errors[at]])))
+  })
+  for (const [group, error] of results) {
+    if (!isError(error)) continue
+    const isInUse = error.code === ErrorCode.UNKNOWN_MEMBER_ID || error.code === ErrorCode.NON_EMPTY_GROUP
+    return yield* isInUse ? new TransferError({ _tag: "group-in-use", group }) : error
+  }
 })
 
 /** What the cluster has under the ids of the saved groups. A group whose lookup has failed is not asked about again. */
@@ -92,17 +116,22 @@ const readGroups = Effect.fnUntraced(function* (
   return { lookups, offsets, described: yield* askAboutGroups(client, idsOf(readable), describeGroupsAt) }
 })
 
+const placeOf = ({ topic, partition }: TopicPartition): string => `${topic}/${partition}`
+
 /** After a restore without the groups, retention has not kept their records. */
 const warnOfDeleted = Effect.fnUntraced(function* (
   client: KafkaClient,
   offsets: ReadonlyArray<SavedOffset>,
   progress: Progress
 ): Effect.fn.Return<void, ClientError> {
+  const places = [...new Map(offsets.map((one) => [placeOf(one), one])).values()]
+  const logs = yield* readOffsets(client, places, { start: START }, PAGED)
+  const starts = new Map(places.map((one, at) => [placeOf(one), logs[at]!.start]))
   const warned = new Set<string>()
-  const logs = yield* readOffsets(client, offsets, { start: START }, PAGED)
-  for (const [at, { group, topic, offset }] of offsets.entries()) {
-    if (warned.has(topic) || offset >= logs[at]!.start) continue
-    warned.add(topic)
+  for (const one of offsets) {
+    const { group, topic, offset } = one
+    if (warned.has(`${topic}/${group}`) || offset >= starts.get(placeOf(one))!) continue
+    warned.add(`${topic}/${group}`)
     warnOf(progress, { _tag: "group-records-deleted", group, topic })
   }
 })
@@ -119,7 +148,6 @@ interface GroupCase {
  * or begun to import (`finished`), because repeating a restore must not rewind consumers.
  */
 const planGroup = Effect.fnUntraced(function* (
-  client: KafkaClient,
   { ref, saved, found, finished }: GroupCase,
   { progress, obstacles }: Review
 ): Effect.fn.Return<ReadonlyArray<SavedOffset>, ClientError | TransferError> {
@@ -138,19 +166,12 @@ const planGroup = Effect.fnUntraced(function* (
   )
   if (isShare !== ref.isShare) return yield* new TransferError({ _tag: "group-type-differs", group })
   const committed = (yield* ifKnown(found.offsets)) ?? []
-  const current = new Map(
-    committed.filter(({ topic }) => finished.has(topic)).map((one) => [`${one.topic}/${one.partition}`, one.offset])
-  )
-  if (saved.some(({ topic, partition, offset }) => (current.get(`${topic}/${partition}`) ?? offset) !== offset)) {
+  const current = new Map(committed.filter(({ topic }) => finished.has(topic)).map((one) => [placeOf(one), one.offset]))
+  if (saved.some((one) => (current.get(placeOf(one)) ?? one.offset) !== one.offset)) {
     warnOf(progress, { _tag: "group-offsets-kept", group })
   }
-  const missing = saved.filter(({ topic, partition }) => !current.has(`${topic}/${partition}`))
+  const missing = saved.filter((one) => !current.has(placeOf(one)))
   if (missing.length === 0) return missing
-  yield* warnOfDeleted(
-    client,
-    missing.filter(({ topic }) => finished.has(topic)),
-    progress
-  )
   const members = (yield* ifKnown(found.described))?.members.length ?? 0
   if (members > 0) obstacles.add(new TransferError({ _tag: "group-in-use", group }))
   return missing

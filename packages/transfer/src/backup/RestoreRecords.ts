@@ -9,9 +9,9 @@
 
 import { forEachMerged } from "@chronik-effect/client/admin/MergedRequests.ts"
 import { MERGED_MAX } from "@chronik-effect/client/admin/MergeRules.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
+import type { Appended, ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import { produceBatches } from "@chronik-effect/client/produce/ProduceRequests.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -19,6 +19,7 @@ import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
 import type * as Scope from "effect/Scope"
 import { TransferError } from "../errors/TransferError.ts"
 import { type ImportTarget, importBatches } from "../import/Importer.ts"
@@ -36,7 +37,7 @@ const SEQUENCES = 2 ** 31
 const PAGE_PARTITIONS_MAX = 128
 const PAGE_BYTES_MAX = 32 * 1024 * 1024
 const READ_BYTES_MAX = PAGE_BYTES_MAX / CONCURRENCY
-/** A smaller partition shares its import requests. A larger one fills them, and does not wait for others. */
+/** A smaller partition shares its requests. A larger one fills them, and does not wait for others. */
 const SMALL_BYTES = 256 * 1024
 
 /** Returns a producer id in [2^52, 2^53), far from the ids that clusters allocate upward from 0. */
@@ -115,38 +116,56 @@ const batchesOf = Effect.fnUntraced(function* (
 
 export const isSmall = ({ bytes = SMALL_BYTES }: VerifiedPartition): boolean => bytes < SMALL_BYTES
 
-/** A partition of a closed topic. */
-export interface Import extends Remainder<ImportTarget> {
+/** After any other error, each further topic might only wait for its own timeout. */
+export const concernsOneTopic = (error: Failure): boolean =>
+  !(error instanceof ClientError) || (error.kind === "broker" && !error.retriable)
+
+/** A partition, and how its topic is written. */
+export interface Fill<Target extends ProduceTarget = ProduceTarget> extends Remainder<Target> {
   readonly writing: Writing
 }
+
+/** A partition of a closed topic. */
+export type Import = Fill<ImportTarget>
+
+/** The first error of each topic that is incomplete. */
+export type TopicErrors = ReadonlyMap<string, Failure>
+
+/** Runs a step of a topic unless that topic has failed, and notes the step's error. */
+type Attempt = <A>(topic: string, step: Effect.Effect<A, Failure>) => Effect.Effect<A | undefined>
+
+/** Fills a page of small partitions in rounds, each with the next batch of all of them. An error stops only its topic. */
+const fillTogether = Effect.fnUntraced(function* <F extends Fill>(
+  page: ReadonlyArray<F>,
+  sendRound: (ready: ReadonlyArray<{ one: F; batch: ReadyBatch }>, attempt: Attempt) => Effect.Effect<unknown>
+): Effect.fn.Return<TopicErrors, never, Scope.Scope> {
+  const errors = new Map<string, Failure>()
+  const attempt: Attempt = (topic, step) =>
+    errors.has(topic)
+      ? Effect.undefined
+      : Effect.catch(step, (error) => Effect.sync(() => void errors.getOrInsert(topic, error)))
+  const atATime = { concurrency: CONCURRENCY }
+  const sources = yield* Effect.forEach(page, (one) => batchesOf(one, one.writing), atATime)
+  while (true) {
+    const batches = yield* Effect.forEach(page, ({ target }, at) => attempt(target.topic, sources[at]!), atATime)
+    const ready = page.flatMap((one, at) =>
+      batches[at] && !errors.has(one.target.topic) ? { one, batch: batches[at] } : []
+    )
+    if (ready.length === 0) return errors
+    yield* sendRound(ready, attempt)
+  }
+}, Effect.scoped)
 
 const send = (client: KafkaClient, { target, writing }: Import, { bytes, offset, count }: ReadyBatch) =>
   Effect.map(importBatches(client, target, [bytes], { offset, endOffset: offset + count }), () =>
     writing.progress.advance(count)
   )
 
-/**
- * Fills a page of small partitions, with the next batch of each in merged requests. An error stops only its topic. Returns
- * the first error of each topic that is incomplete.
- */
-export const importTogether = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  page: ReadonlyArray<Import>
-): Effect.fn.Return<ReadonlyMap<string, Failure>, never, Scope.Scope> {
-  const errors = new Map<string, Failure>()
-  const unlessFailed = <A>({ target: { topic } }: Import, work: Effect.Effect<A, Failure>) =>
-    errors.has(topic)
-      ? Effect.undefined
-      : Effect.catch(work, (error) => Effect.sync(() => void errors.getOrInsert(topic, error)))
-  const atATime = { concurrency: CONCURRENCY }
-  const sources = yield* Effect.forEach(page, (one) => batchesOf(one, one.writing), atATime)
-  while (true) {
-    const batches = yield* Effect.forEach(page, (one, at) => unlessFailed(one, sources[at]!), atATime)
-    const ready = page.flatMap((one, at) => (batches[at] ? { one, batch: batches[at] } : []))
-    if (ready.length === 0) return errors
-    yield* forEachMerged(ready, ({ one, batch }) => unlessFailed(one, send(client, one, batch)))
-  }
-}, Effect.scoped)
+/** Fills a page of small partitions of closed topics, with merged requests. */
+export const importTogether = (client: KafkaClient, page: ReadonlyArray<Import>): Effect.Effect<TopicErrors> =>
+  fillTogether(page, (ready, attempt) =>
+    forEachMerged(ready, ({ one, batch }) => attempt(batch.topic, send(client, one, batch)))
+  )
 
 /** Fills the partitions of one closed topic. */
 export const importPartitions = Effect.fnUntraced(function* (
@@ -180,29 +199,60 @@ export function pagesOf<R extends Remainder>(remainders: ReadonlyArray<R>): Read
   return pages
 }
 
-/**
- * Fills the partitions of an open topic, with the next batch of many of them in one request per leader. Fails if a batch
- * does not get its offset, although it is stored by then.
- */
+/** Fails if a batch has not got its offset, although it is stored by then. */
+const checkOffsets = Effect.fnUntraced(function* (
+  batches: ReadonlyArray<ReadyBatch>,
+  results: ReadonlyArray<Appended>,
+  progress: Progress
+): Effect.fn.Return<void, TransferError> {
+  for (const [at, { topic, partition, offset, count }] of batches.entries()) {
+    const storedOffset = results[at]!.baseOffset
+    if (storedOffset !== offset) {
+      progress.isResumable = false
+      return yield* new TransferError({ _tag: "other-producer-writing", topic, partition, offset, storedOffset })
+    }
+    progress.advance(count)
+  }
+})
+
+/** Fills the partitions of an open topic, with the next batch of many of them in one request per leader. */
 export function producePartitions(
   client: KafkaClient,
   remainders: ReadonlyArray<Remainder>,
   writing: Writing
 ): Effect.Effect<void, Failure> {
-  const { progress } = writing
   const fill = Effect.fnUntraced(function* (page: ReadonlyArray<Remainder>) {
     const sources = yield* Effect.forEach(page, (one) => batchesOf(one, writing), { concurrency: CONCURRENCY })
     const next = Effect.map(Effect.all(sources, { concurrency: CONCURRENCY }), (all) => all.flatMap((one) => one ?? []))
-    for (let batches = yield* next; batches.length > 0; batches = yield* next) {
-      for (const [at, { baseOffset: storedOffset }] of (yield* produceBatches(client, batches)).entries()) {
-        const { topic, partition, offset, count } = batches[at]!
-        if (storedOffset !== offset) {
-          progress.isResumable = false
-          return yield* new TransferError({ _tag: "other-producer-writing", topic, partition, offset, storedOffset })
-        }
-        progress.advance(count)
-      }
-    }
+    for (let batches = yield* next; batches.length > 0; batches = yield* next)
+      yield* checkOffsets(batches, yield* produceBatches(client, batches), writing.progress)
   }, Effect.scoped)
   return Effect.forEach(pagesOf(remainders), fill, { discard: true })
 }
+
+/**
+ * Fills a page of small partitions of open topics, with one request per leader and round. If a broker rejects a batch, each
+ * topic repeats its own, which shows whose error that is. The broker recognizes the batches that it has stored.
+ */
+export const produceTogether = (client: KafkaClient, page: ReadonlyArray<Fill>): Effect.Effect<TopicErrors> =>
+  fillTogether(
+    page,
+    Effect.fnUntraced(function* (ready, attempt) {
+      const all = ready.map(({ batch }) => batch)
+      const shared = yield* Effect.result(produceBatches(client, all))
+      const resultsOf = (own: ReadonlyArray<ReadyBatch>): Effect.Effect<ReadonlyArray<Appended>, ClientError> => {
+        if (Result.isSuccess(shared)) return Effect.succeed(own.map((batch) => shared.success[all.indexOf(batch)]!))
+        return concernsOneTopic(shared.failure) ? produceBatches(client, own) : Effect.fail(shared.failure)
+      }
+      const { progress } = ready[0]!.one.writing
+      yield* Effect.forEach(
+        Map.groupBy(all, ({ topic }) => topic),
+        ([topic, own]) =>
+          attempt(
+            topic,
+            Effect.flatMap(resultsOf(own), (results) => checkOffsets(own, results, progress))
+          ),
+        { concurrency: "unbounded" }
+      )
+    })
+  )

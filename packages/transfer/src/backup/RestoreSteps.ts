@@ -1,5 +1,5 @@
 /** The order in which `restore` writes, from a backup and from an archive alike (docs/internals/restore.md). */
-import { forEachMerged } from "@chronik-effect/client/admin/MergedRequests.ts"
+import { forEachMerged, merging } from "@chronik-effect/client/admin/MergedRequests.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import * as Effect from "effect/Effect"
 import type { TransferError } from "../errors/TransferError.ts"
@@ -36,7 +36,8 @@ export const performSteps = Effect.fnUntraced(function* <Topic extends { readonl
 ): Effect.fn.Return<void, E | ClientError | TransferError> {
   progress.start("Restoring", total)
   progress.isResumable = true
-  yield* forEachMerged(topics, prepare)
+  // The partitions of a single topic share their requests too.
+  yield* topics.length === 1 ? merging(prepare(topics[0]!)) : forEachMerged(topics, prepare)
   yield* groups.commit
   yield* groups.configure
   yield* copy

@@ -10,7 +10,7 @@ import { forEachMerged } from "@chronik-effect/client/admin/MergedRequests.ts"
 import { MERGED_MAX } from "@chronik-effect/client/admin/MergeRules.ts"
 import { isPermitted } from "@chronik-effect/client/admin/Permitted.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
@@ -30,7 +30,17 @@ import type { Progress } from "./Progress.ts"
 import { beginRestore, duringRestore, finishRestore } from "./RestoreConfigs.ts"
 import { restoreMarks } from "./RestoreMarks.ts"
 import { limitsRecords, newTopic, type Review, substituteFor, type TopicPlan } from "./RestorePlan.ts"
-import { type Import, importPartitions, importTogether, isSmall, producePartitions } from "./RestoreRecords.ts"
+import {
+  concernsOneTopic,
+  type Fill,
+  type Import,
+  importPartitions,
+  importTogether,
+  isSmall,
+  producePartitions,
+  produceTogether,
+  type TopicErrors
+} from "./RestoreRecords.ts"
 import type { PlannedGroups } from "./RestoreSteps.ts"
 
 type Failure = ClientError | TransferError
@@ -100,22 +110,23 @@ export interface Filling {
   readonly progress: Progress
 }
 
-const remaindersOf = Effect.fnUntraced(function* (
+const fillsOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   plan: UnfinishedTopic,
   { progress, canOffload }: Filling
-) {
+): Effect.fn.Return<ReadonlyArray<Fill>, Failure> {
   const { name: topic, restored } = plan
   const { topicId } = yield* client.retry(() => client.placement(topic, true))
-  const bytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
+  const messageBytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
   const isPaced = canOffload && hasTier(plan.configs) && (yield* isChronik(client))
   const pace = isPaced ? makePace(client, { topic, topicId }, progress.warn) : UNPACED
-  const remainders = plan.partitions.map((saved, partition) => ({
+  const writing = { progress, messageBytesMax, pace }
+  return plan.partitions.map((saved, partition) => ({
     target: { topic, topicId, partition },
     saved,
-    offset: restored[partition]!
+    offset: restored[partition]!,
+    writing
   }))
-  return { remainders, writing: { progress, messageBytesMax: bytesMax, pace } }
 })
 
 const importsOf = (
@@ -123,15 +134,13 @@ const importsOf = (
   plan: UnfinishedTopic,
   filling: Filling
 ): Effect.Effect<ReadonlyArray<Import>, Failure> =>
-  Effect.map(remaindersOf(client, plan, filling), ({ remainders, writing }) =>
-    remainders.map((one) => ({ ...one, target: { ...one.target, source: plan.source }, writing }))
+  Effect.map(fillsOf(client, plan, filling), (fills) =>
+    fills.map((one) => ({ ...one, target: { ...one.target, source: plan.source } }))
   )
 
 const writeTopic = (client: KafkaClient, plan: UnfinishedTopic, filling: Filling): Effect.Effect<void, Failure> =>
   isOpen(plan)
-    ? Effect.flatMap(remaindersOf(client, plan, filling), (all) =>
-        producePartitions(client, all.remainders, all.writing)
-      )
+    ? Effect.flatMap(fillsOf(client, plan, filling), (fills) => producePartitions(client, fills, fills[0]!.writing))
     : Effect.flatMap(importsOf(client, plan, filling), (imports) => importPartitions(client, imports))
 
 /** Topics that are worked on together. */
@@ -139,26 +148,30 @@ type Turn = ReadonlyArray<UnfinishedTopic>
 /** A result for each topic of a turn, in order. */
 type Results = ReadonlyArray<Result.Result<unknown, Failure>>
 
-/** Small closed topics share a turn. A tiered one may have to wait for the archiver, which must not delay others. */
-function turnsOf(plans: ReadonlyArray<UnfinishedTopic>): ReadonlyArray<Turn> {
-  const logs = plans.filter(isRedriveLog)
-  const shared: Array<Array<UnfinishedTopic>> = []
-  const alone: Array<Turn> = []
+const isShared = ({ configs, partitions }: UnfinishedTopic): boolean => !hasTier(configs) && partitions.every(isSmall)
+
+function sharedTurns(plans: ReadonlyArray<UnfinishedTopic>): ReadonlyArray<Turn> {
+  const turns: Array<Array<UnfinishedTopic>> = []
   let room = 0
-  for (const plan of plans.filter((one) => !isRedriveLog(one))) {
-    const { partitions, configs } = plan
-    if (isOpen(plan) || hasTier(configs) || !partitions.every(isSmall)) {
-      alone.push([plan])
-      continue
-    }
-    if (partitions.length > room) {
-      shared.push([])
+  for (const plan of plans) {
+    if (plan.partitions.length > room) {
+      turns.push([])
       room = MERGED_MAX
     }
-    shared.at(-1)!.push(plan)
-    room -= partitions.length
+    turns.at(-1)!.push(plan)
+    room -= plan.partitions.length
   }
-  return [...logs.map((log) => [log]), ...shared, ...alone]
+  return turns
+}
+
+/** Small topics share a turn, if all are closed or all are open. A tiered one may have to wait, which must not delay others. */
+function turnsOf(plans: ReadonlyArray<UnfinishedTopic>): ReadonlyArray<Turn> {
+  const others = plans.filter((plan) => !isRedriveLog(plan))
+  return [
+    ...plans.filter(isRedriveLog).map((log) => [log]),
+    ...[...Map.groupBy(others.filter(isShared), isOpen).values()].flatMap(sharedTurns),
+    ...others.filter((plan) => !isShared(plan)).map((plan) => [plan])
+  ]
 }
 
 const writeTurn = Effect.fnUntraced(function* (
@@ -167,17 +180,21 @@ const writeTurn = Effect.fnUntraced(function* (
   filling: Filling
 ): Effect.fn.Return<Results> {
   if (turn.length === 1) return [yield* Effect.result(writeTopic(client, turn[0]!, filling))]
-  const found = yield* forEachMerged(turn, (plan) => Effect.result(importsOf(client, plan, filling)))
-  const errors = yield* importTogether(
-    client,
-    found.flatMap((one) => (Result.isSuccess(one) ? one.success : []))
-  )
-  return turn.map(({ name }, at) => (errors.has(name) ? Result.fail(errors.get(name)!) : found[at]!))
+  const together = Effect.fnUntraced(function* <F>(
+    partitionsOf: (
+      client: KafkaClient,
+      plan: UnfinishedTopic,
+      filling: Filling
+    ) => Effect.Effect<ReadonlyArray<F>, Failure>,
+    write: (client: KafkaClient, page: ReadonlyArray<F>) => Effect.Effect<TopicErrors>
+  ): Effect.fn.Return<Results> {
+    const found = yield* forEachMerged(turn, (plan) => Effect.result(partitionsOf(client, plan, filling)))
+    const page = found.flatMap((one) => (Result.isSuccess(one) ? one.success : []))
+    const errors = yield* write(client, page)
+    return turn.map(({ name }, at) => (errors.has(name) ? Result.fail(errors.get(name)!) : found[at]!))
+  })
+  return yield* isOpen(turn[0]!) ? together(fillsOf, produceTogether) : together(importsOf, importTogether)
 })
-
-/** After any other error, each further topic might only wait for its own timeout. */
-const concernsOneTopic = (error: Failure): boolean =>
-  !(error instanceof ClientError) || (error.kind === "broker" && !error.retriable)
 
 /** Returns the topics for which `work` has succeeded, and the first error. Dead letters need their redrive log's marks. */
 const tryEach = Effect.fnUntraced(function* (

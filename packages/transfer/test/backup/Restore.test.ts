@@ -239,6 +239,19 @@ describe("restore", () => {
       expect((await restoreAt(target)).stderr).toContain("three-a already exists and partition 0 does not match")
     })
 
+    it("finishes the complete open ones, with each record once, if a shared request is rejected for one", async () => {
+      const cluster = await startRestricted()
+      const fault = cluster.faults.on("Produce", { topic: "three-b" }).error("INVALID_RECORD")
+      expect(await restoreAt(cluster)).toMatchObject({
+        code: 1,
+        stderr: expect.stringMatching(/three-b.*INVALID_RECORD/)
+      })
+      expect(await allConfigs(cluster)).toEqual([OWN, expect.objectContaining({ "retention.ms": "-1" }), OWN])
+      fault.remove()
+      expect(await restoreAt(cluster)).toMatchObject({ code: 0 })
+      for (const topic of topics) expect(await contentOf(cluster, topic)).toEqual(await contentOf(source, topic))
+    })
+
     it("finishes the complete ones if a producer writes to an open one, which stays a condition", async () => {
       const cluster = await startRestricted()
       const gate = cluster.faults.on("Produce", { topic: "three-a" }).hold()
@@ -318,6 +331,25 @@ describe("restore", () => {
     expect((await restore("old", "--config", "compression.type=none")).stderr).toContain("INVALID_CONFIG")
     expect(await topicsOf(target)).not.toContain("old")
     expect(await restore("old", "--config", "retention.ms=7d", "--allow-expired")).toMatchObject({ code: 0 })
+  })
+
+  it("commits the offsets of all groups although a coordinator moves, and fails if a group rejects them", async () => {
+    const groups = ["many-a", "many-b", "many-c"]
+    await create(source, "many")
+    await write(source, "many", [record("a"), record("b"), record("c")])
+    for (const [offset, group] of groups.entries())
+      await on(source, (client) => setGroupOffsets(client, group, [{ topic: "many", partition: 0, offset }]))
+    await backup("many")
+    await using cluster = await startCluster({ nodes: 1 })
+    const restoreMany = () => commandLine("restore", join(folder, "many"), "-b", cluster.bootstrap)
+    const rejection = cluster.faults.on("OffsetCommit", { group: "many-c" }).error("UNKNOWN_MEMBER_ID")
+    expect(await restoreMany()).toMatchObject({ code: 1, stderr: expect.stringContaining("many-c has active members") })
+    rejection.remove()
+    const moves = cluster.faults.on("OffsetCommit", { group: "many-c" }).times(3).error("NOT_COORDINATOR")
+    expect(await restoreMany()).toMatchObject({ code: 0 })
+    expect(moves.hits).toBe(3)
+    for (const [offset, group] of groups.entries())
+      expect(await on(cluster, (client) => groupOffsets(client, group))).toMatchObject([{ offset }])
   })
 
   it("does not start while a group that it would restore has members", async () => {
