@@ -2,13 +2,21 @@
 import { rmSync } from "node:fs"
 import { join } from "node:path"
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { setShareOffsets, shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { Owners } from "@chronik-effect/client/jobs/Owners.ts"
+import { ownerText, parseOwner } from "@chronik-effect/client/jobs/Ownership.ts"
+import { UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
+import { lettersGroupOf } from "@chronik-effect/core/model/LettersGroup.ts"
+import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { makeDirectoryStore } from "@chronik-effect/transfer/objects/DirectoryStore.ts"
 import { Effect } from "effect"
-import { afterAll, describe, expect, it, vi } from "vitest"
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { fileWith } from "../../packages/plans/test/apply/Files.ts"
+import { batchAt, HandMadeArchive, topicOf } from "../../packages/transfer/test/import/HandMadeArchive.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
 import { commandLine } from "../support/CommandLine.ts"
 
@@ -21,6 +29,9 @@ const SPLIT_MAX = 8
 
 /** The requests of a second page. The first has only 20 groups, whose size decides that of the next. */
 const GROUPS_PAGE = 7
+
+/** A redrive polls until its marks are visible, with three requests each time. */
+const POLLS_MAX = 24
 
 const AUTHORIZER = {
   "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -87,6 +98,10 @@ async function requestsOf(site: Site, action: Action): Promise<Record<string, nu
     expect({ code, stderr }).toMatchObject({ code: 0 })
     expect(stdout + stderr).not.toMatch(/Could not check|lacks the lag/)
   }
+  return sentCounts()
+}
+
+function sentCounts(): Record<string, number> {
   const counts: Record<string, number> = {}
   for (const [{ name }] of sent.mock.calls) counts[name] = (counts[name] ?? 0) + 1
   return counts
@@ -146,28 +161,166 @@ describe.each([
   })
 })
 
-it("restore sends only its commits per group", async () => {
-  const restore = async (size: number) => {
-    const site = await startSite(size, {})
-    await using source = site.broker
-    await using target = await startBroker()
-    expect(await site.run(`backup ${site.backup}`)).toMatchObject({ code: 0 })
-    // The first use of a group makes the broker create its internal topics.
+type Counts = Record<string, number>
+type Broker = Awaited<ReturnType<typeof startBroker>>
+
+async function expectNoGrowth(count: (size: number) => Promise<Counts>, extraMax = SPLIT_MAX): Promise<void> {
+  const [few, many] = [await count(SMALL), await count(LARGE)]
+  expect(totalOf(many), JSON.stringify({ few, many })).toBeLessThanOrEqual(totalOf(few) + extraMax)
+}
+
+async function succeed(broker: Broker, line: string): Promise<string> {
+  const { code, stdout, stderr } = await commandLine(...line.split(" "), "-b", broker.bootstrap)
+  expect({ code, stderr }).toMatchObject({ code: 0 })
+  return stdout + stderr
+}
+
+async function requestsAt(broker: Broker, line: string): Promise<Counts> {
+  broker.clearRequests()
+  sent.mockClear()
+  await succeed(broker, line)
+  // The producer writes its frames without `send`.
+  return { ...sentCounts(), Produce: broker.requests({ api: "Produce" }).length }
+}
+
+describe("restore", () => {
+  /** The first use of a group makes the broker create its internal topics. */
+  async function startTarget(config: Readonly<Record<string, string>> = {}): Promise<Broker> {
+    const target = await startBroker({ config })
     await target.produce("warm", { value: "v" })
-    for (const line of ["group reset warm", "group reset warm-share --share"]) {
-      const words = `${line} --topic warm --to-earliest --execute --yes`.split(" ")
-      expect(await commandLine(...words, "-b", target.bootstrap)).toMatchObject({ code: 0 })
-    }
-    const counts = await requestsOf(site, async () => {
-      expect(await commandLine("restore", site.backup, "-b", target.bootstrap)).toMatchObject({ code: 0 })
-    })
-    for (const topic of ["wide", "topic-2"])
-      expect(await target.topic(topic).records()).toHaveLength((await source.topic(topic).records()).length)
-    const { OffsetCommit, AlterShareGroupOffsets, ...shared } = counts
-    expect([OffsetCommit, AlterShareGroupOffsets]).toEqual([size + 1, size])
-    // Each commit looks up its coordinator.
-    return { ...shared, FindCoordinator: counts.FindCoordinator! - (2 * size + 1) }
+    for (const line of ["group reset warm", "group reset warm-share --share"])
+      await succeed(target, `${line} --topic warm --to-earliest --execute --yes`)
+    return target
   }
-  const [few, many] = [await restore(SMALL), await restore(LARGE)]
-  expect(totalOf(many), JSON.stringify({ few, many })).toBeLessThanOrEqual(totalOf(few) + SPLIT_MAX)
-}, 60_000)
+  const createEmpty = async (target: Broker, size: number, topics: string): Promise<unknown> => [
+    await succeed(target, `topic create ${topics} --partitions 1`),
+    await succeed(target, `topic create wide --partitions ${size}`)
+  ]
+  const forbidImports = (target: Broker): Promise<unknown> =>
+    succeed(target, "acl add ANONYMOUS describe,describe-configs --cluster --yes")
+  const OPEN = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
+
+  const sites = new Map<number, Site>()
+  beforeAll(async () => {
+    for (const size of [SMALL, LARGE]) {
+      const site = await startSite(size, {})
+      sites.set(size, site)
+      await succeed(site.broker, `backup ${site.backup}`)
+    }
+  })
+  afterAll(() => Promise.all(sites.values().map(({ broker }) => broker.close())))
+
+  it.each<[string, Record<string, string>, (target: Broker, size: number, site: Site) => Promise<unknown>]>([
+    ["into new topics", {}, async () => {}],
+    ["into empty topics", {}, (target, size, { topics }) => createEmpty(target, size, topics)],
+    [
+      "of the groups of restored topics",
+      {},
+      (target, _, { backup }) => succeed(target, `restore ${backup} --skip-groups`)
+    ],
+    ["into new topics that stay open", OPEN, forbidImports],
+    [
+      "into empty topics that stay open",
+      OPEN,
+      (target, size, { topics }) => createEmpty(target, size, topics).then(() => forbidImports(target))
+    ]
+  ])("%s sends only its commits per group", (_, config, prepare) =>
+    expectNoGrowth(async (size) => {
+      const site = sites.get(size)!
+      await using target = await startTarget(config)
+      await prepare(target, size, site)
+      const { OffsetCommit, AlterShareGroupOffsets, ...shared } = await requestsAt(target, `restore ${site.backup}`)
+      for (const topic of ["wide", "topic-2"])
+        expect(await target.topic(topic).records()).toHaveLength((await site.broker.topic(topic).records()).length)
+      // Kafka's protocol commits one group per request. A restore that leaves its topics open commits twice.
+      const times = config === OPEN ? 2 : 1
+      expect([OffsetCommit, AlterShareGroupOffsets]).toEqual([times * (size + 1), times * size])
+      return shared
+    })
+  )
+
+  it.each([
+    ["new", false],
+    ["empty", true]
+  ])("from an archive into %s topics", (kind, exists) =>
+    expectNoGrowth(async (size) => {
+      const names = Array.from({ length: size }, (_, at) => `topic-${at}`)
+      const archive = new HandMadeArchive(makeDirectoryStore(join(folder, `archive-${kind}-${size}`)))
+      await archive.add(
+        [...names.map((name) => topicOf(name)), topicOf("wide", { partitions: size })],
+        names.flatMap((topicId, partition) => [
+          { topicId, batches: [batchAt([0])] },
+          { topicId: "wide", partition, batches: [batchAt([0])] }
+        ])
+      )
+      await using target = await startTarget()
+      if (exists) await createEmpty(target, size, names.join(" "))
+      const counts = await requestsAt(target, `restore ${archive.store.location}`)
+      expect(await target.topic("wide").records()).toHaveLength(size)
+      expect(await target.topic("topic-2").records()).toHaveLength(1)
+      return counts
+    })
+  )
+})
+
+describe("with a dead letter in each partition", () => {
+  /** The letters lack their jobs' headers, so a redrive reads the original records too. */
+  async function startWithLetters(size: number): Promise<Broker> {
+    const broker = await startBroker()
+    const admin = broker.adminClient
+    await admin.createTopic({ topic: "jobs", partitions: size })
+    await admin.createTopic({ topic: "dlq.workers", partitions: size, configs: { [UNFINISHED]: "keep" } })
+    const records = Array.from({ length: size }, (_, partition) => ({ partition, value: `job-${partition}` }))
+    await admin.produce({ topic: "jobs", records })
+    const headersOf = (partition: number) =>
+      Object.entries({ group: "workers", topic: "jobs", partition: `${partition}`, offset: "0" }).map(
+        ([name, value]) => ({ name: DEAD_LETTER_HEADER_PREFIX + name, value })
+      )
+    const letters = records.map((one) => ({ ...one, headers: headersOf(one.partition) }))
+    await admin.produce({ topic: "dlq.workers", records: letters })
+    await succeed(broker, "group reset workers --share --topic jobs --to-latest --execute --yes")
+    return broker
+  }
+  const places = (size: number): string => Array.from({ length: size }, (_, at) => `${at}:0`).join()
+
+  it.each<[string, (size: number) => string]>([
+    ["group redrive", () => "group redrive workers"],
+    ["group redrive --id", (size) => `group redrive workers --id ${places(size)}`],
+    ["group discard", () => "group discard workers --all --yes"]
+  ])("%s", (name, lineOf) =>
+    expectNoGrowth(async (size) => {
+      await using broker = await startWithLetters(size)
+      const counts = await requestsAt(broker, lineOf(size))
+      expect((await broker.adminClient.jobs({ group: "workers" })).dead.count).toBe(0)
+      const released = await Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap }), (client) =>
+        shareOffsets(client, lettersGroupOf("dlq.workers"))
+      ).pipe(Effect.scoped, Effect.runPromise)
+      expect(released.map(({ offset }) => offset)).toEqual(Array(size).fill(1))
+      if (name !== "group discard") {
+        // The retry topic also has a probe.
+        const copies = async () =>
+          (await broker.topic(retryTopicOf("workers", "jobs")).records())
+            .map(({ value }) => String(value))
+            .filter((value) => value.startsWith("job-"))
+        await expect.poll(copies, { timeout: 10_000 }).toEqual(Array.from({ length: size }, (_, at) => `job-${at}`))
+      }
+      // The command polls while the broker creates its transaction log, and until a commit's markers are written.
+      const { FindCoordinator: _, InitProducerId: __, ...steady } = counts
+      return steady
+    }, POLLS_MAX)
+  )
+
+  it("the check whether a retry has ended with its topic", () =>
+    expectNoGrowth(async (size) => {
+      await using broker = await startWithLetters(size)
+      return await Effect.gen(function* () {
+        const client = yield* makeKafkaClient({ bootstrap: broker.bootstrap })
+        const owners = new Owners(client, "jobs", "dlq.workers")
+        const former = { ...parseOwner(yield* owners.current)!, jobs: "replaced" }
+        sent.mockClear()
+        const texts = [0, Date.now()].map((atMs) => ownerText({ ...former, atMs }))
+        expect(yield* owners.haveEnded(texts)).toEqual([true, false])
+        return sentCounts()
+      }).pipe(Effect.scoped, Effect.runPromise)
+    }, 0))
+})

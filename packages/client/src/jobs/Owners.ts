@@ -8,8 +8,9 @@ import * as Semaphore from "effect/Semaphore"
 import { ifAllowed } from "../admin/Permitted.ts"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { visitPages } from "../consume/RangePages.ts"
 import { hasEnded, isReplaced, type Observed, ownerText, parseOwner, shortId, type TopicIds } from "./Ownership.ts"
-import { type Range, rangesOf, readPage } from "./Pages.ts"
+import { rangesOf } from "./Pages.ts"
 import { configsOf } from "./TopicSetup.ts"
 
 /** One broker's metadata can be stale, so this many must agree on a new owner. All must agree before a job ends. */
@@ -44,25 +45,21 @@ function shared<A>(question: Effect.Effect<A, ClientError>, timeoutMs: number): 
   return Effect.suspend(() => turns.withPermits(1)(ask(started)))
 }
 
-const firstTimestampIn = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  range: Range
-): Effect.fn.Return<number, ClientError> {
-  if (range.end === 0) return Number.POSITIVE_INFINITY
-  if (range.from > 0) return UNKNOWN_MS
-  const [first] = (yield* readPage(client, { ...range, end: 1 })).records
-  return first?.timestamp ?? UNKNOWN_MS
-})
-
 /** The records of a topic that is being restored do not tell its age yet. */
 const oldestMsOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   topic: string
 ): Effect.fn.Return<number, ClientError> {
   if ((yield* configsOf(client, topic)).get("import.source")) return UNKNOWN_MS
-  return Math.min(
-    ...(yield* Effect.forEach(yield* rangesOf(client, topic), (range) => firstTimestampIn(client, range)))
-  )
+  const used = (yield* rangesOf(client, topic)).filter(({ end }) => end > 0)
+  if (used.some(({ from }) => from > 0)) return UNKNOWN_MS
+  let oldestMs = Number.POSITIVE_INFINITY
+  const firsts = used.map((range) => ({ ...range, end: 1 }))
+  yield* visitPages(client, firsts, ({ records }) => {
+    oldestMs = Math.min(oldestMs, records[0]?.timestamp ?? UNKNOWN_MS)
+    return "done"
+  })
+  return oldestMs
 })
 
 export class Owners {

@@ -8,6 +8,7 @@ import { isChronik } from "../admin/FeatureAdmin.ts"
 import { ifAllowed, isForbidden } from "../admin/Permitted.ts"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { visitPages } from "../consume/RangePages.ts"
 import type { JobGroup } from "../jobs/GroupTopics.ts"
 import { type Content, type History, headerText, STACK, splitHistory, splitRepeats } from "../jobs/JobHeaders.ts"
 import { jobIdOf, shownIdOf, storedIdOf } from "../jobs/JobId.ts"
@@ -18,12 +19,17 @@ import { topicExists } from "../jobs/TopicSetup.ts"
 /** How far a sender's clock may be ahead of the broker's. */
 const CLOCK_SKEW_MS = 1_000
 
+/** The bytes that one call reads ahead. */
+const AHEAD_BYTES = 4 * 1024 * 1024
+
+type Original = Pick<History, "topic" | "partition" | "offset">
+
 export interface Letter {
   readonly content: Content
   readonly history: History
   readonly stack: string | undefined
   /** The record that failed, if the letter has none of its headers, or if the job's id depends on its timestamp. */
-  readonly original: Pick<History, "topic" | "partition" | "offset"> | undefined
+  readonly original: Original | undefined
 }
 
 /** Returns undefined unless the record is a dead letter of the group. `copy` replaces the letter's copy of the job. */
@@ -65,14 +71,24 @@ export function letterOf(group: JobGroup, record: ReadRecord, copy?: ReadRecord)
 
 const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean => equalBytes(a ?? EMPTY_BYTES, b ?? EMPTY_BYTES)
 
+const keyOf = ({ topic, partition, offset }: Original): string => `${topic} ${partition} ${offset}`
+
+/** Returns the part of a range from the first to the last of its places, if it has any. */
+function spanIn(range: Required<Range>, places: ReadonlyArray<Original>): Array<Required<Range>> {
+  const offsets = places.map(({ offset }) => offset).filter((offset) => offset >= range.from && offset < range.end)
+  offsets.sort((a, b) => a - b)
+  return offsets.length === 0 ? [] : [{ ...range, from: offsets[0]!, end: offsets.at(-1)! + 1 }]
+}
+
 /** Completes letters from their original records. */
 export class Originals {
   readBytes = 0
   readonly #client: KafkaClient
   readonly #group: JobGroup
-  readonly #ranges = new Map<string, ReadonlyArray<Range>>()
+  readonly #ranges = new Map<string, ReadonlyArray<Required<Range>>>()
   /** By topic. Brokers log each denied request. */
   readonly #denials = new Map<string, ClientError>()
+  readonly #ahead = new Map<string, ReadRecord>()
   /** Consecutive letters often have their originals in one page. */
   #last: { readonly range: Range; readonly records: ReadonlyArray<ReadRecord> } | undefined
 
@@ -117,26 +133,65 @@ export class Originals {
     })
   }
 
-  #read({
-    topic,
-    partition,
-    offset
-  }: NonNullable<Letter["original"]>): Effect.Effect<ReadRecord | undefined, ClientError> {
+  /** Reads these originals with shared requests, as far as a budget allows. It forgets those of the previous call. */
+  readAhead(places: ReadonlyArray<Original>): Effect.Effect<void, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      this.#ahead.clear()
+      const wanted = new Set(places.map(keyOf))
+      const bytesMax = this.readBytes + AHEAD_BYTES
+      for (const [topic, own] of Map.groupBy(places, ({ topic }) => topic)) {
+        const byPartition = Map.groupBy(own, ({ partition }) => partition)
+        // The originals of one partition share their pages anyway.
+        if (byPartition.size === 1) continue
+        const read = (all: ReadonlyArray<Required<Range>>) =>
+          visitPages(
+            this.#client,
+            all.flatMap((range) => spanIn(range, byPartition.get(range.partition) ?? [])),
+            ({ records, bytes }, { partition }) => {
+              this.readBytes += bytes
+              for (const record of records) {
+                const key = keyOf({ topic, partition, offset: record.offset })
+                if (wanted.has(key)) this.#ahead.set(key, record)
+              }
+              return "more"
+            },
+            bytesMax - this.readBytes
+          )
+        // `complete` decides what a denial means for each letter.
+        yield* ifAllowed(this.#inTopic(topic, read), false)
+      }
+    })
+  }
+
+  #read(place: Original): Effect.Effect<ReadRecord | undefined, ClientError> {
+    const { topic, partition, offset } = place
+    const ahead = this.#ahead.get(keyOf(place))
+    if (ahead !== undefined) return Effect.succeed(ahead)
+    return this.#inTopic(topic, (all) => {
+      const range = all[partition]
+      if (range === undefined || offset < range.from || offset >= range.end) return Effect.undefined
+      const isWanted = (one: ReadRecord): boolean => one.offset === offset
+      const known = this.#last?.range === range ? this.#last.records.find(isWanted) : undefined
+      if (known !== undefined) return Effect.succeed(known)
+      return Effect.map(readPage(this.#client, { ...range, from: offset }), ({ records, bytes }) => {
+        this.#last = { range, records }
+        this.readBytes += bytes
+        return records.find(isWanted)
+      })
+    })
+  }
+
+  /** Reads from the ranges of a topic, unless it was denied before. A missing topic has none. */
+  #inTopic<A>(
+    topic: string,
+    read: (ranges: ReadonlyArray<Required<Range>>) => Effect.Effect<A, ClientError>
+  ): Effect.Effect<A, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const client = this.#client
       if (this.#denials.has(topic)) return yield* this.#denials.get(topic)!
       if (!this.#ranges.has(topic))
         this.#ranges.set(topic, (yield* topicExists(client, topic)) ? yield* rangesOf(client, topic) : [])
-      const range = this.#ranges.get(topic)![partition]
-      if (range === undefined || offset < range.from || offset >= range.end) return undefined
-      const find = () =>
-        this.#last?.range === range ? this.#last.records.find((one) => one.offset === offset) : undefined
-      if (find() === undefined) {
-        const { records, bytes } = yield* readPage(client, { ...range, from: offset })
-        this.#last = { range, records }
-        this.readBytes += bytes
-      }
-      return find()
+      return yield* read(this.#ranges.get(topic)!)
     }).pipe(Effect.tapError((error) => Effect.sync(() => isForbidden(error) && this.#denials.set(topic, error))))
   }
 }

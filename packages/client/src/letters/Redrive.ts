@@ -9,11 +9,13 @@ import * as Effect from "effect/Effect"
 import * as Semaphore from "effect/Semaphore"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import type { Page } from "../consume/Page.ts"
 import { deadLetterNameOf, findDeadLetterTopic, findJobGroup, type JobGroup, notFound } from "../jobs/GroupTopics.ts"
 import { isPlace } from "../jobs/JobId.ts"
-import { type Range, rangesOf, readPage } from "../jobs/Pages.ts"
+import { type Range, rangesOf } from "../jobs/Pages.ts"
 import { isDenial, withTaskAdvice } from "../jobs/TaskAdvice.ts"
 import { releaseFinishedLetters } from "./FinishedLetters.ts"
+import { walkPages } from "./LetterPages.ts"
 import { letterOf, Originals } from "./Letters.ts"
 import type { Redriven } from "./RedriveMachine.ts"
 import { RedriveShell } from "./RedriveShell.ts"
@@ -29,7 +31,7 @@ const plainId = (id: string): string => (isPlace(id) ? id.split(":").map(Number)
 const findLetters = Effect.fnUntraced(function* (
   client: KafkaClient,
   group: JobGroup,
-  all: ReadonlyArray<Range>,
+  all: ReadonlyArray<Required<Range>>,
   list: string
 ): Effect.fn.Return<Array<Range>, ClientError> {
   const ids = new Set(list.split(",").map(plainId))
@@ -37,29 +39,32 @@ const findLetters = Effect.fnUntraced(function* (
   const hasJobId = ![...ids].every(isPlace)
   const places = [...ids].flatMap((id) => (isPlace(id) ? [id.split(":").map(Number)] : []))
   const originals = new Originals(client, group)
-  const found: Array<Range> = []
-  for (const range of all) {
-    const offsets = places.flatMap(([at, offset]) => (at === range.partition ? offset! : [])).sort((a, b) => a - b)
-    const nextFrom = (from: number): number => (hasJobId ? from : (offsets.find((one) => one >= from) ?? range.end))
-    for (let from = nextFrom(range.from); from < range.end;) {
-      const page = yield* readPage(client, { ...range, from })
-      for (const record of page.records) {
-        const letter = letterOf(group, record)
-        if (letter === undefined) continue
-        const jobIds = hasJobId ? yield* originals.idsOf(record, letter) : []
-        const names = [`${range.partition}:${record.offset}`, ...jobIds]
-        if (!names.some((name) => ids.has(name))) continue
-        for (const name of names) missing.delete(name)
-        // Each range takes a transaction, so adjacent letters share one.
-        const isAdjacent = found.at(-1)?.partition === range.partition && found.at(-1)?.end === record.offset
-        const start = isAdjacent ? found.pop()!.from : record.offset
-        found.push({ ...range, from: start, end: record.offset + 1 })
-      }
-      from = nextFrom(page.end)
+  const offsetsIn = Map.groupBy(
+    places.toSorted((a, b) => a[1]! - b[1]!),
+    ([partition]) => partition
+  )
+  const nextFrom = ({ partition, end }: Range, from: number): number =>
+    hasJobId ? from : (offsetsIn.get(partition)?.find(([, offset]) => offset! >= from)?.[1] ?? end)
+  const found = new Map(all.map(({ partition }) => [partition, [] as Array<Range>]))
+  const visit = Effect.fnUntraced(function* ({ records, end }: Page, range: Range) {
+    const own = found.get(range.partition)!
+    for (const record of records) {
+      const letter = letterOf(group, record)
+      if (letter === undefined) continue
+      const jobIds = hasJobId ? yield* originals.idsOf(record, letter) : []
+      const names = [`${range.partition}:${record.offset}`, ...jobIds]
+      if (!names.some((name) => ids.has(name))) continue
+      for (const name of names) missing.delete(name)
+      // Each range takes a fetch, so adjacent letters share one.
+      const start = own.at(-1)?.end === record.offset ? own.pop()!.from : record.offset
+      own.push({ ...range, from: start, end: record.offset + 1 })
     }
-  }
+    return nextFrom(range, end)
+  })
+  const unread = all.map((range) => ({ ...range, from: nextFrom(range, range.from) }))
+  yield* walkPages(client, unread, visit)
   const [id] = missing
-  if (id === undefined) return found
+  if (id === undefined) return [...found.values()].flat()
   const advice = `Use a job's id, or a partition and an offset in ${all[0]?.topic}, such as 0:12.`
   return yield* notFound(ErrorCode.RESOURCE_NOT_FOUND, `Group ${group.name} has no dead job "${id}". ${advice}`)
 })

@@ -6,8 +6,9 @@
 import * as Effect from "effect/Effect"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { visitPages } from "../consume/RangePages.ts"
 import { redriveLogOf } from "../jobs/JobTopics.ts"
-import { rangesOf, readPage, scan } from "../jobs/Pages.ts"
+import { rangesOf, scan } from "../jobs/Pages.ts"
 import { topicExists } from "../jobs/TopicSetup.ts"
 import { fingerprintOf, Marks, replayMark } from "./Marks.ts"
 
@@ -33,13 +34,16 @@ export const loadMarks = Effect.fnUntraced(function* (
   const marks = all.get(topicId) ?? new Marks(topicId)
   const others = [...all.values()].filter((one) => one !== marks)
   const ranges = others.length > 0 ? yield* rangesOf(client, topic) : []
-  for (const other of others) {
-    for (const { partition, offset, fingerprint } of other.samples.values()) {
+  const sampled = others.flatMap((other) =>
+    [...other.samples.values()].flatMap(({ partition, offset, fingerprint }) => {
       const range = ranges[partition]
-      if (range === undefined || offset < range.from || offset >= range.end) continue
-      const { records } = yield* readPage(client, { ...range, from: offset, end: offset + 1 })
-      if (records.some((one) => fingerprintOf(one) === fingerprint)) marks.inherit(other, partition, offset + 1)
-    }
-  }
+      if (range === undefined || offset < range.from || offset >= range.end) return []
+      return { ...range, from: offset, end: offset + 1, other, fingerprint }
+    })
+  )
+  yield* visitPages(client, sampled, ({ records }, { other, fingerprint, partition, end }) => {
+    if (records.some((one) => fingerprintOf(one) === fingerprint)) marks.inherit(other, partition, end)
+    return "done"
+  })
   return marks
 })

@@ -36,18 +36,21 @@ export interface Entry<Job> {
 }
 
 /** The first letters of a range. */
-export interface Round<Job> {
+export interface Part<Job> {
   readonly entries: ReadonlyArray<Entry<Job>>
   readonly end: number
   readonly sample?: Sample | undefined
 }
+
+/** A part for each of the first ranges of a `Read`, and at least one. */
+export type Round<Job> = ReadonlyArray<Part<Job>>
 
 export type Step<Job> =
   | { readonly _tag: "Load"; readonly afterMs: number }
   | { readonly _tag: "Fence" }
   /** This step and `Mark` end once a `Load` would see their records. The shell stores `release` when it exits. */
   | { readonly _tag: "Claim"; readonly claim: Claim }
-  | { readonly _tag: "Read"; readonly range: Range }
+  | { readonly _tag: "Read"; readonly ranges: ReadonlyArray<Range> }
   | { readonly _tag: "Commit"; readonly jobs: ReadonlyArray<Job>; readonly marks: ReadonlyArray<RecordInput> }
   | { readonly _tag: "Send"; readonly jobs: ReadonlyArray<Job> }
   | { readonly _tag: "Mark"; readonly marks: ReadonlyArray<RecordInput> }
@@ -63,8 +66,8 @@ export interface Redriven {
 
 const lengthOf = (ranges: ReadonlyArray<Range>): number => ranges.reduce((sum, { from, end }) => sum + end - from, 0)
 
-const jobsOf = <Job>(entries: ReadonlyArray<Entry<Job>>): Array<Job> =>
-  entries.flatMap(({ copies }) => copies.slice(0, 1))
+const jobsOf = <Job>(round: Round<Job>): Array<Job> =>
+  round.flatMap(({ entries }) => entries.flatMap(({ copies }) => copies.slice(0, 1)))
 
 const afterRefusals = <Job>({ offset, copies }: Entry<Job>, count: number, reason: string): Entry<Job> => ({
   offset,
@@ -76,11 +79,11 @@ export class RedriveMachine<Job> {
   #step: Step<Job> = { _tag: "Load", afterMs: 0 }
   #result: Redriven = { redriven: 0, failed: 0, failures: [] }
   #mode: "starting" | "waiting" | "atomic" | "plain" = "starting"
-  /** The offsets that are neither marked nor reported as failures. A round begins at the first one. */
+  /** The offsets that are neither marked nor reported as failures. Part N of a round begins at range N. */
   #pending: ReadonlyArray<Range>
   /** They include the round that is being written, so they are loaded again if that fails. */
   #marks: Marks | undefined
-  #round: Round<Job> = { entries: [], end: 0 }
+  #round: Round<Job> = []
   /** How many copies of a letter have made a transaction abort, by the letter's id. */
   readonly #refusals = new Map<string, { readonly count: number; readonly reason: string }>()
   #stalls = 0
@@ -153,14 +156,17 @@ export class RedriveMachine<Job> {
 
   read(round: Round<Job>): void {
     this.#expect("Read")
-    const { from, end } = this.#pending[0]!
-    assert(from < round.end && round.end <= end, "a round is the beginning of its range")
-    assert(
-      round.entries.every(({ offset }, at, all) => offset > (all[at - 1]?.offset ?? from - 1) && offset < round.end),
-      "the letters of a round are within it, and in order"
-    )
+    assert(round.length > 0 && round.length <= this.#pending.length, "a round has a part for each of the first ranges")
+    for (const [index, part] of round.entries()) {
+      const { from, end } = this.#pending[index]!
+      assert(from < part.end && part.end <= end, "a part is the beginning of its range")
+      assert(
+        part.entries.every(({ offset }, at, all) => offset > (all[at - 1]?.offset ?? from - 1) && offset < part.end),
+        "the letters of a part are within it, and in order"
+      )
+    }
     this.#round = this.#untilRefusal(round)
-    const jobs = jobsOf(this.#round.entries)
+    const jobs = jobsOf(this.#round)
     this.#step = this.#mode === "atomic" ? { _tag: "Commit", jobs, marks: this.#mark() } : { _tag: "Send", jobs }
   }
 
@@ -168,36 +174,41 @@ export class RedriveMachine<Job> {
   sent(failed: ReadonlyMap<Job | undefined, string>, worst: "refused" | "denied" | "unanswered"): void {
     this.#expect("Send")
     this.#hasUnansweredJobs ||= worst === "unanswered"
-    const entries = this.#round.entries.map((entry) => {
+    const afterSend = (entry: Entry<Job>): Entry<Job> => {
       const reason = failed.get(entry.copies[0])
       return reason === undefined
         ? { ...entry, copies: [] }
         : afterRefusals(entry, worst === "refused" ? 1 : entry.copies.length, reason)
-    })
-    this.#round = { ...this.#round, entries }
-    const jobs = jobsOf(entries)
+    }
+    this.#round = this.#round.map((part) => ({ ...part, entries: part.entries.map(afterSend) }))
+    const jobs = jobsOf(this.#round)
     this.#step = jobs.length > 0 ? { _tag: "Send", jobs } : { _tag: "Mark", marks: this.#mark() }
   }
 
   /** The round's marks are committed, and a `Load` would see them. */
   marked(): void {
     this.#expect(this.#mode === "atomic" ? "Commit" : "Mark")
-    const { entries, end } = this.#round
+    const letters = this.#lettersOf(this.#round)
     const { redriven, failed, failures } = this.#result
-    const problems = entries.flatMap((one) =>
-      one.problem === undefined ? [] : { id: this.#idOf(one), reason: one.problem }
+    const problems = letters.flatMap(({ id, entry }) =>
+      entry.problem === undefined ? [] : { id, reason: entry.problem }
     )
     this.#result = {
-      redriven: redriven + entries.length - problems.length,
+      redriven: redriven + letters.length - problems.length,
       failed: failed + problems.length,
       failures: [...failures, ...problems].slice(0, FAILURES_MAX)
     }
-    for (const entry of entries) this.#refusals.delete(this.#idOf(entry))
-    const range = this.#pending[0]!
+    for (const { id } of letters) this.#refusals.delete(id)
     this.#mayOverlap ||= this.#unfenced("abandoned")
-      .flatMap(({ sends }) => sends.filter(({ partition }) => partition === range.partition))
-      .some((sent) => entries.some(({ offset }) => sent.from <= offset && offset < sent.end))
-    this.#pending = end < range.end ? this.#pending.with(0, { ...range, from: end }) : this.#pending.slice(1)
+      .flatMap(({ sends }) => sends)
+      .some((sent) =>
+        letters.some(
+          ({ partition, entry: { offset } }) => partition === sent.partition && sent.from <= offset && offset < sent.end
+        )
+      )
+    this.#pending = this.#pending
+      .map((range, at) => ({ ...range, from: this.#round[at]?.end ?? range.from }))
+      .filter(({ from, end }) => from < end)
     this.#stalls = 0
     this.#step = { _tag: "Load", afterMs: 0 }
   }
@@ -205,9 +216,9 @@ export class RedriveMachine<Job> {
   /** The transaction was aborted, because a topic has refused this job. */
   refused(job: Job, reason: string): void {
     this.#expect("Commit")
-    const entry = this.#round.entries.find(({ copies }) => copies[0] === job)
-    assert(entry !== undefined, "a refused job belongs to the round")
-    const id = this.#idOf(entry)
+    const letter = this.#lettersOf(this.#round).find(({ entry }) => entry.copies[0] === job)
+    assert(letter !== undefined, "a refused job belongs to the round")
+    const { id } = letter
     this.#refusals.set(id, { count: (this.#refusals.get(id)?.count ?? 0) + 1, reason })
     this.#step = { _tag: "Fence" }
   }
@@ -223,8 +234,11 @@ export class RedriveMachine<Job> {
     assert(this.#step._tag === tag, "a result belongs to the current step of the redrive")
   }
 
-  #idOf({ offset }: Entry<Job>): string {
-    return `${this.#pending[0]!.partition}:${offset}`
+  #lettersOf(round: Round<Job>): Array<{ id: string; partition: number; partAt: number; entry: Entry<Job> }> {
+    return round.flatMap(({ entries }, partAt) => {
+      const { partition } = this.#pending[partAt]!
+      return entries.map((entry) => ({ id: `${partition}:${entry.offset}`, partition, partAt, entry }))
+    })
   }
 
   #wait(): void {
@@ -255,25 +269,31 @@ export class RedriveMachine<Job> {
   }
 
   #readNext(): void {
-    const [range] = this.#pending
-    this.#step = range === undefined ? { _tag: "Done" } : { _tag: "Read", range }
+    this.#step = this.#pending.length === 0 ? { _tag: "Done" } : { _tag: "Read", ranges: this.#pending }
   }
 
   /** A refused job gets its own round, because a group that reads uncommitted records runs the jobs of each aborted one. */
   #untilRefusal(round: Round<Job>): Round<Job> {
-    const at = round.entries.findIndex((entry) => this.#refusals.has(this.#idOf(entry)))
-    const entry = round.entries[at]
-    if (entry === undefined) return round
-    if (at > 0) return { ...round, entries: round.entries.slice(0, at), end: entry.offset }
-    const { count, reason } = this.#refusals.get(this.#idOf(entry))!
-    return { ...round, entries: [afterRefusals(entry, count, reason)], end: entry.offset + 1 }
+    const letters = this.#lettersOf(round)
+    const letter = letters.find(({ id }) => this.#refusals.has(id))
+    if (letter === undefined) return round
+    const { id, partAt, entry } = letter
+    const [earlier, part] = [round.slice(0, partAt), round[partAt]!]
+    if (letter === letters[0]) {
+      const { count, reason } = this.#refusals.get(id)!
+      return [...earlier, { ...part, entries: [afterRefusals(entry, count, reason)], end: entry.offset + 1 }]
+    }
+    const entries = part.entries.slice(0, part.entries.indexOf(entry))
+    return entries.length === 0 ? earlier : [...earlier, { ...part, entries, end: entry.offset }]
+  }
+
+  #mark(): Array<RecordInput> {
+    return this.#round.flatMap((part, at) => this.#markPart(part, { ...this.#pending[at]!, end: part.end }))
   }
 
   /** Marks all offsets but those of the failures, so that other groups' letters are not read again. */
-  #mark(): Array<RecordInput> {
+  #markPart({ entries, end, sample }: Part<Job>, range: Range): Array<RecordInput> {
     const marks = this.#marks!
-    const { entries, end, sample } = this.#round
-    const range = { ...this.#pending[0]!, end }
     assert(lengthOf(marks.remaining(range)) === end - range.from, "no letter of a round is marked yet")
     const failed = entries.filter(({ problem }) => problem !== undefined).map(({ offset }) => offset)
     const records = [range.from, ...failed.map((offset) => offset + 1)]

@@ -110,8 +110,10 @@ export class RedriveShell {
         return this.#fence()
       case "Claim":
         return Effect.map(this.#append([claimOf(this.#task.topicId, step.claim)]), () => this.#machine.claimed())
-      case "Read":
-        return Effect.map(this.#reader.read(step.range), (round) => this.#machine.read(round))
+      case "Read": {
+        const ranges = step.ranges.map((range) => ({ topicId: this.#task.topicId, ...range }))
+        return Effect.map(this.#reader.read(ranges), (round) => this.#machine.read(round))
+      }
       case "Commit":
         return this.#commit(step.jobs, step.marks)
       case "Send":

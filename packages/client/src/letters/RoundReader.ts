@@ -8,14 +8,18 @@ import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { retrying } from "../connection/Retry.ts"
 import type { JobGroup } from "../jobs/GroupTopics.ts"
 import { type Content, isProbe, withHistory } from "../jobs/JobHeaders.ts"
-import { type Range, readPage } from "../jobs/Pages.ts"
+import type { Range } from "../jobs/Pages.ts"
 import { ensureRetryTopic, growLike, roomForHeaders, topicExists } from "../jobs/TopicSetup.ts"
 import { sizeOf } from "../produce/BatchingProducer.ts"
+import { firstPages } from "./LetterPages.ts"
 import { type Letter, letterOf, Originals } from "./Letters.ts"
 import { fingerprintOf } from "./Marks.ts"
-import type { Entry, Round } from "./RedriveMachine.ts"
+import type { Entry, Part, Round } from "./RedriveMachine.ts"
 
 const ROUND_BYTES = 4 * 1024 * 1024
+/** Ranges share a round up to these limits. A longer range fills its own. */
+const SHARED_OFFSETS_MAX = 4_096
+const SHARED_RANGES_MAX = 128
 const QUEUE_CLIENT_ID = "chronik-effect-queue"
 const SUBSCRIBE_MS_MAX = 10_000
 
@@ -54,6 +58,15 @@ function copiesOf(topic: string, { content, history }: Letter): Array<Copy> {
     .map((record) => ({ topic, record }))
 }
 
+/** Returns the first range, and those after it that fit into its round. */
+function sharing<R extends Range>(ranges: ReadonlyArray<R>): ReadonlyArray<R> {
+  let offsets = 0
+  return ranges.slice(0, SHARED_RANGES_MAX).filter(({ from, end }, at) => {
+    offsets += end - from
+    return at === 0 || offsets <= SHARED_OFFSETS_MAX
+  })
+}
+
 export class RoundReader {
   readonly #client: KafkaClient
   readonly #group: JobGroup
@@ -69,37 +82,59 @@ export class RoundReader {
     this.#originals = new Originals(client, group)
   }
 
-  read(range: Range): Effect.Effect<Round<Copy>, ClientError> {
+  /** Reads the first letters of the first ranges. */
+  read(ranges: ReadonlyArray<Required<Range>>): Effect.Effect<Round<Copy>, ClientError> {
     return Effect.gen({ self: this }, function* () {
-      const { records, end } = yield* readPage(this.#client, range)
-      const last = records.at(-1)
-      const sample = last && { partition: range.partition, offset: last.offset, fingerprint: fingerprintOf(last) }
-      const entries: Array<Entry<Copy>> = []
+      const pages = yield* firstPages(this.#client, sharing(ranges))
+      const letters = pages.map(({ records }) =>
+        records.flatMap((record) => {
+          const letter = letterOf(this.#group, record)
+          return letter === undefined ? [] : { record, letter }
+        })
+      )
+      if (this.#action === "redrive") yield* this.#prepareFor(letters.flat().map(({ letter }) => letter))
+      const round: Array<Part<Copy>> = []
       let bytes = 0
-      for (const record of records) {
-        if (bytes >= ROUND_BYTES) return { entries, end: record.offset, sample }
-        const letter = letterOf(this.#group, record)
-        if (letter === undefined) continue
-        const { offset } = record
-        const copies = this.#action === "discard" ? [] : yield* this.#restore(record, letter)
-        entries.push(typeof copies === "string" ? { offset, copies: [], problem: copies } : { offset, copies })
-        bytes += sizeOf(entries.at(-1)!.copies[0]?.record ?? {})
+      for (const [at, { records, end }] of pages.entries()) {
+        const { partition, end: rangeEnd } = ranges[at]!
+        const last = records.at(-1)
+        const sample = last && { partition, offset: last.offset, fingerprint: fingerprintOf(last) }
+        const entries: Array<Entry<Copy>> = []
+        for (const { record, letter } of letters[at]!) {
+          const { offset } = record
+          if (bytes >= ROUND_BYTES) return [...round, { entries, end: offset, sample }]
+          const copies = this.#action === "discard" ? [] : yield* this.#restore(record, letter)
+          entries.push(typeof copies === "string" ? { offset, copies: [], problem: copies } : { offset, copies })
+          bytes += sizeOf(entries.at(-1)!.copies[0]?.record ?? {})
+        }
+        round.push({ entries, end, sample })
+        // The jobs of a partition keep their order.
+        if (bytes >= ROUND_BYTES || (end < rangeEnd && ranges[at + 1]?.partition === partition)) break
       }
-      return { entries, end, sample }
+      return round
+    })
+  }
+
+  #prepareFor(letters: ReadonlyArray<Letter>): Effect.Effect<void, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const topics = new Set(letters.map(({ history }) => history.topic)).difference(this.#retryTopics)
+      for (const topic of topics) this.#retryTopics.set(topic, yield* this.#prepare(topic))
+      const isRead = ({ history }: Letter): boolean => this.#retryTopics.get(history.topic) !== undefined
+      yield* this.#originals.readAhead(letters.filter(isRead).flatMap(({ original }) => original ?? []))
     })
   }
 
   /** Returns the job's copies, or the reason why there are none. */
   #restore(record: ReadRecord, letter: Letter): Effect.Effect<Array<Copy> | string, ClientError> {
-    return Effect.gen({ self: this }, function* () {
-      const { topic } = letter.history
-      if (!this.#retryTopics.has(topic)) this.#retryTopics.set(topic, yield* this.#prepare(topic))
-      const retryTopic = this.#retryTopics.get(topic)
-      if (retryTopic === undefined)
-        return `The group does not read the job's topic, ${topic}, or ACLs hide it. Start a worker for it, or get Read on it.`
-      const whole = yield* this.#originals.complete(record, letter)
-      return typeof whole === "string" ? whole : copiesOf(retryTopic, whole)
-    })
+    const { topic } = letter.history
+    const retryTopic = this.#retryTopics.get(topic)
+    if (retryTopic === undefined)
+      return Effect.succeed(
+        `The group does not read the job's topic, ${topic}, or ACLs hide it. Start a worker for it, or get Read on it.`
+      )
+    return Effect.map(this.#originals.complete(record, letter), (whole) =>
+      typeof whole === "string" ? whole : copiesOf(retryTopic, whole)
+    )
   }
 
   /** Any producer can write a letter, so it must not make a redrive copy records that the group may not read. */

@@ -161,9 +161,17 @@ class RedriveModel {
       if (isAtomic) process.epoch = ++this.epoch
       machine.fenced(isAtomic)
     } else if (step._tag === "Read") {
-      const end = Math.min(step.range.end, step.range.from + this.random.between(1, ROUND_LETTERS_MAX))
-      process.round = this.letters.filter((one) => one.kind !== "foreign" && isIn(one, { ...step.range, end }))
-      machine.read({ entries: process.round.map((one) => entryOf(one, process.discards)), end })
+      let room = this.random.between(1, ROUND_LETTERS_MAX)
+      const parts = step.ranges.flatMap((range) => {
+        if (room === 0) return []
+        const end = Math.min(range.end, range.from + this.random.between(1, room))
+        room -= end - range.from
+        return { letters: this.letters.filter((one) => one.kind !== "foreign" && isIn(one, { ...range, end })), end }
+      })
+      process.round = parts.flatMap(({ letters }) => letters)
+      machine.read(
+        parts.map(({ letters, end }) => ({ entries: letters.map((one) => entryOf(one, process.discards)), end }))
+      )
     } else if (step._tag === "Commit") this.commit(process, step)
     else if (step._tag === "Send") {
       const lost = step.jobs.filter(() => this.fault())
