@@ -1,4 +1,5 @@
 /** Realistic schemas in all three formats, a quick way to store many of them, and a keep-alive client of the registry. */
+
 import { Agent, request } from "node:http"
 import { text } from "node:stream/consumers"
 import { produceLane } from "@chronik-effect/client/produce/Produce.ts"
@@ -8,6 +9,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { encodeRecords, type Version } from "@chronik-effect/schemas/registry/Records.ts"
 import { Effect } from "effect"
 import { ask } from "../durability/cluster/Cluster.ts"
+import { atLeader } from "../support/OnePartition.ts"
 
 const VERSIONS_PER_SUBJECT = 5
 const WORDS = "order customer amount currency status created updated address region device price account".split(" ")
@@ -41,7 +43,7 @@ export function versionWithId(id: number): Version {
 /** Writes versions to the existing topic `_schemas`. Each gets its own batch, as it does in a registration. */
 export const storeVersions = (bootstrap: string, versions: ReadonlyArray<Version>): Promise<void> =>
   ask(bootstrap, (client) =>
-    client.atLeader(SCHEMAS_TOPIC, 0, (connection) =>
+    atLeader(client, SCHEMAS_TOPIC, 0, (connection) =>
       Effect.gen(function* () {
         const { topicId } = yield* client.topic(SCHEMAS_TOPIC)
         const lane = yield* produceLane(connection, { topic: SCHEMAS_TOPIC, topicId, partition: 0 }, -1, 30_000)

@@ -7,6 +7,7 @@
  * `tiered` mounts a tmpfs as each node's disk, and so needs root. `--memory-megabytes` tells the nodes that they have a
  * container with that limit.
  */
+
 import assert from "node:assert/strict"
 import { execFileSync } from "node:child_process"
 import { randomBytes } from "node:crypto"
@@ -28,6 +29,7 @@ import { quantile } from "../durability/cluster/Outages.ts"
 import { TransactionalProcessor } from "../durability/cluster/TransactionalProcessor.ts"
 import useBundle from "../support/bundleSetup.ts"
 import { Nodes } from "../support/cluster/Nodes.ts"
+import { atLeader } from "../support/OnePartition.ts"
 import { cpuMs, mainThreadMs, untilIdle } from "./Host.ts"
 import { median } from "./Numbers.ts"
 
@@ -121,7 +123,7 @@ const write = ({ bootstrap }: Nodes, batch: Uint8Array, times: number): Promise<
         Effect.forEach(
           partitions,
           (_, partition) =>
-            client.atLeader(TOPIC, partition, (connection) =>
+            atLeader(client, TOPIC, partition, (connection) =>
               Effect.flatMap(produceLane(connection, { topic: TOPIC, topicId, partition }, -1, 30_000), (lane) =>
                 Effect.forEach(Array.from({ length: times }), () => lane.produce(batch), {
                   concurrency: IN_FLIGHT,
@@ -253,7 +255,7 @@ const readWhole = ({ bootstrap }: Nodes, partition: number): Promise<number> =>
       const from = { topic: TOPIC, topicId, partition, maxBytes: 1 << 20, minBytes: 1, maxWaitMs: 500 }
       let [offset, bytes] = [0, 0]
       while (true) {
-        const fetched = yield* client.atLeader(TOPIC, partition, (leader) => fetchOnce(leader, { ...from, offset }))
+        const fetched = yield* atLeader(client, TOPIC, partition, (leader) => fetchOnce(leader, { ...from, offset }))
         const next = visitBatches(fetched, offset, (batches, pos) => {
           assert.equal(RecordBatch.baseOffset(batches, pos), offset)
           offset = RecordBatch.endOffset(batches, pos)

@@ -18,6 +18,7 @@ import { AlterPartitionReassignmentsApi } from "@chronik-effect/core/protocol/me
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { DevCluster } from "../support/cluster/DevCluster.ts"
+import { atLeader } from "../support/OnePartition.ts"
 
 const { values } = parseArgs({
   options: {
@@ -36,7 +37,7 @@ const value = new Uint8Array(Number(values["record-size"]))
 const records = buildBatch(Array.from({ length: Number(values.batch) }, () => ({ value, timestamp: 0 })))
 
 const write = (client: KafkaClient) =>
-  client.atLeader(TOPIC, 0, (connection) =>
+  atLeader(client, TOPIC, 0, (connection) =>
     Effect.gen(function* () {
       const { topicId } = yield* client.topic(TOPIC)
       const topicData = [{ name: TOPIC, topicId, partitionData: [{ index: 0, records }] }]

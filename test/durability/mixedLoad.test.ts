@@ -13,6 +13,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
 import { Nodes } from "../support/cluster/Nodes.ts"
+import { atLeader } from "../support/OnePartition.ts"
 import { makeTopic, statusOf, untilHealthy } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
 import { heldByAll, produced } from "./cluster/Produced.ts"
@@ -66,7 +67,7 @@ const begin = (client: KafkaClient) =>
 
 /** Deletes the older half of the records. */
 const shorten = (client: KafkaClient, { topic: name, partition: partitionIndex, count }: Written) =>
-  client.atLeader(name, partitionIndex, (connection) =>
+  atLeader(client, name, partitionIndex, (connection) =>
     Effect.gen(function* () {
       const topics = [{ name, partitions: [{ partitionIndex, offset: Math.floor(count / 2) }] }]
       const response = yield* connection.request(DeleteRecordsApi, { topics, timeoutMs: 10_000 }, 12_000)

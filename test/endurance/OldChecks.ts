@@ -1,8 +1,10 @@
 /** Compares what a cluster serves with an old log. Each function returns the first difference, or undefined. */
+
 import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { Effect } from "effect"
+import { atLeader } from "../support/OnePartition.ts"
 import { readPartition } from "../support/ReadRecords.ts"
 import type { OldLog } from "./OldLogs.ts"
 
@@ -25,7 +27,8 @@ const textOf = (field: Uint8Array | string | null): string | null =>
 
 /** Asks for every epoch up to that of the last record, because a standalone node does not store empty epochs. */
 const differenceInEpochs = (client: KafkaClient, { topic, partition, records, epochEnds }: OldLog) =>
-  client.atLeader(
+  atLeader(
+    client,
     topic,
     partition,
     Effect.fnUntraced(function* (connection) {

@@ -1,10 +1,12 @@
 /** A plain fetch loop, with which tests check a log independently of the product's reader. */
+
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { collectRecords, fetchOnce, noRecordsError, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import * as Effect from "effect/Effect"
+import { atLeader } from "./OnePartition.ts"
 
 const FETCH_BYTES = 4 * 1024 * 1024
 
@@ -26,7 +28,7 @@ export const readPartition = (
     let offset = from
     let stalledMs: number | undefined
     while (offset < end && records.length < enough) {
-      const fetched = yield* client.atLeader(topic, partition, (connection) =>
+      const fetched = yield* atLeader(client, topic, partition, (connection) =>
         Effect.flatMap(client.placement(topic), ({ topicId }) =>
           fetchOnce(connection, {
             topic,

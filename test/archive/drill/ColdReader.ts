@@ -8,6 +8,7 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
 import { listOffset } from "../../support/Offsets.ts"
+import { atLeader } from "../../support/OnePartition.ts"
 import { ACCOUNTS, type History } from "./History.ts"
 
 const LIMITS = { maxBytes: 16_384, minBytes: 1, maxWaitMs: 500 }
@@ -23,7 +24,7 @@ export const readCold = Effect.fnUntraced(
     const collect = collectRecords(records, (offset) => offset < localStart)
     for (let offset = 0; offset < localStart;) {
       const from = { topic, topicId, partition, offset, ...LIMITS }
-      const fetched = yield* client.atLeader(topic, partition, (connection) => fetchOnce(connection, from))
+      const fetched = yield* atLeader(client, topic, partition, (connection) => fetchOnce(connection, from))
       const next = visitBatches(fetched, offset, collect)
       assert(typeof next === "number", String(next))
       for (let pos = 0; offset < next; pos += RecordBatch.sizeInBytes(fetched.records, pos)) {

@@ -8,6 +8,7 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { NODES } from "../../support/cluster/Nodes.ts"
+import { atLeader } from "../../support/OnePartition.ts"
 
 /** Retries one batch until a quorum acknowledges it. The batch may be duplicated unless it is idempotent. */
 export const produced = (
@@ -16,7 +17,7 @@ export const produced = (
   index: number,
   records: Uint8Array
 ): Effect.Effect<void, ClientError> =>
-  client.atLeader(topic, index, (connection) =>
+  atLeader(client, topic, index, (connection) =>
     Effect.gen(function* () {
       const { topicId } = yield* client.topic(topic)
       const topicData = [{ name: topic, topicId, partitionData: [{ index, records }] }]

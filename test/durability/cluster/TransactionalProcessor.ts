@@ -18,6 +18,7 @@ import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_Tx
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { type Contact, clientOptions } from "../../support/cluster/Contact.ts"
+import { atLeader } from "../../support/OnePartition.ts"
 
 const PRODUCE_VERSION = 12
 const COMMIT_VERSION = 5
@@ -121,13 +122,11 @@ export class TransactionalProcessor {
       timeoutMs: CALL_MS_MAX,
       topicData: [{ name, partitionData: [{ index: partition, records: batch }] }]
     }
-    return this.#client
-      .atLeader(name, partition, (connection) =>
-        Effect.flatMap(connection.requestIn(ProduceApi, PRODUCE_VERSION, request), ({ responses }) =>
-          must(responses[0]!.partitionResponses[0]!.errorCode, `Produce to ${name}-${partition}`)
-        )
+    return atLeader(this.#client, name, partition, (connection) =>
+      Effect.flatMap(connection.requestIn(ProduceApi, PRODUCE_VERSION, request), ({ responses }) =>
+        must(responses[0]!.partitionResponses[0]!.errorCode, `Produce to ${name}-${partition}`)
       )
-      .pipe(Effect.retry({ while: ({ code }) => code === ErrorCode.CONCURRENT_TRANSACTIONS, times: 20 }))
+    ).pipe(Effect.retry({ while: ({ code }) => code === ErrorCode.CONCURRENT_TRANSACTIONS, times: 20 }))
   }
 
   #commitPosition(next: number): Effect.Effect<void, ClientError> {

@@ -13,6 +13,7 @@ import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Cause, Context, Effect, Schedule } from "effect"
+import { atLeader } from "../../support/OnePartition.ts"
 import { Violation } from "../check/Checker.ts"
 import { type ClientWorld, nameOf, type Place } from "./clients/ClientWorld.ts"
 import type { ServerNode } from "./ServerNode.ts"
@@ -112,7 +113,7 @@ export class HealthyMajority {
     const writeAll = Effect.gen(function* () {
       const kafka = yield* world.kafka(REQUEST_MS)
       const { topicId } = yield* kafka.placement(place.topic)
-      const leader = yield* kafka.atLeader(place.topic, place.partition, Effect.succeed)
+      const leader = yield* atLeader(kafka, place.topic, place.partition, Effect.succeed)
       const lane = yield* produceLane(leader, { ...place, topicId }, -1, REQUEST_MS)
       while (probe.left > 0) {
         const wasLatent = isLatent()

@@ -19,6 +19,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ProducerIdentity } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Clock, Effect, Fiber, Schedule } from "effect"
 import { expect, it } from "vitest"
+import { atLeader } from "../../support/OnePartition.ts"
 import { committedOffset, readCommitted } from "./clients/CommittedReads.ts"
 import { playScene, type Scene } from "./scenes/Scene.ts"
 import { Writer } from "./scenes/Writer.ts"
@@ -70,7 +71,7 @@ const sendAll = Effect.fnUntraced(function* (race: Race, producer: ProducerIdent
     yield* Effect.catchIf(
       Fiber.join(fiber),
       (error) => isRetried(error) || (sequence > 0 && error.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER),
-      () => retrying(kafka.atLeader(topic, 0, (leader) => send(leader, sequence)))
+      () => retrying(atLeader(kafka, topic, 0, (leader) => send(leader, sequence)))
     )
   }
 })

@@ -150,9 +150,9 @@ export function deleteRecordsBelow(
   offsets: ReadonlyArray<{ readonly partition: number; readonly offset: number }>,
   onDeleted?: (partition: number) => void
 ): Effect.Effect<ReadonlyArray<number>, ClientError> {
-  const offsetOf = new Map(offsets.map(({ partition, offset }) => [partition, offset]))
-  const call: LeaderCall<number> = Effect.fnUntraced(function* (connection, led) {
-    const partitions = led.map(({ partition }) => ({ partitionIndex: partition, offset: offsetOf.get(partition)! }))
+  const places = offsets.map((one) => ({ ...one, topic }))
+  const call: LeaderCall<number, (typeof places)[number]> = Effect.fnUntraced(function* (connection, led) {
+    const partitions = led.map(({ partition, offset }) => ({ partitionIndex: partition, offset }))
     const request = { topics: [{ name: topic, partitions }], timeoutMs: client.timeoutMs }
     const { topics } = yield* connection.request(DeleteRecordsApi, request, client.timeoutMs)
     const rows = new Map(topics[0]?.partitions.map((row) => [row.partitionIndex, row]))
@@ -165,7 +165,6 @@ export function deleteRecordsBelow(
       return row.lowWatermark
     })
   })
-  const places = offsets.map(({ partition }) => ({ topic, partition }))
   return atEveryLeader(client, places, { call, ...PAGED })
 }
 

@@ -157,30 +157,22 @@ export const findHanging = Effect.fnUntraced(function* (
 })
 
 /** Aborts a transaction in this partition, as its coordinator would. */
-export const abortTransaction = (
+export function abortTransaction(
   client: KafkaClient,
   { topic, partition, producer }: OpenTransaction
-): Effect.Effect<void, ClientError> =>
-  client.atLeader(topic, partition, (connection) =>
-    Effect.flatMap(
-      connection.request(WriteTxnMarkersApi, {
-        markers: [
-          {
-            producerId: producer.producerId,
-            producerEpoch: producer.producerEpoch,
-            transactionResult: false,
-            topics: [{ name: topic, partitionIndexes: [partition] }],
-            coordinatorEpoch: Math.max(0, producer.coordinatorEpoch)
-          }
-        ]
-      }),
-      ({ markers }) => {
-        const code = markers[0]?.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-        return code === ErrorCode.NONE
-          ? Effect.void
-          : Effect.fail(
-              brokerError(code, `Aborting the transaction in ${topic}-${partition}`, null, [onCluster("ALTER")])
-            )
-      }
-    )
-  )
+): Effect.Effect<void, ClientError> {
+  const marker = {
+    producerId: producer.producerId,
+    producerEpoch: producer.producerEpoch,
+    transactionResult: false,
+    topics: [{ name: topic, partitionIndexes: [partition] }],
+    coordinatorEpoch: Math.max(0, producer.coordinatorEpoch)
+  }
+  const call: LeaderCall<null> = (connection) =>
+    Effect.map(connection.request(WriteTxnMarkersApi, { markers: [marker] }), ({ markers }) => {
+      const code = markers[0]?.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      const what = `Aborting the transaction in ${topic}-${partition}`
+      return [code === ErrorCode.NONE ? null : brokerError(code, what, null, [onCluster("ALTER")])]
+    })
+  return Effect.asVoid(atEveryLeader(client, [{ topic, partition }], { call }))
+}

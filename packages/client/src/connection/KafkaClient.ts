@@ -19,15 +19,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
 import { BrokerPool, type Call } from "./BrokerPool.ts"
-import {
-  brokerError,
-  type ClientError,
-  clientError,
-  errorFor,
-  lacksOf,
-  notRetriable,
-  withLacks
-} from "./ClientError.ts"
+import { brokerError, type ClientError, clientError, errorFor, lacksOf, withLacks } from "./ClientError.ts"
 import {
   type Address,
   type BrokerAddress,
@@ -40,10 +32,10 @@ import {
 import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
 import { KnownCluster } from "./KnownCluster.ts"
 import { type CoordinatorKey, findCoordinator, isMisdirected, KnownCoordinators } from "./KnownCoordinators.ts"
-import { noLeader, type Placements, partitionsOf, type TopicMetadata } from "./Placements.ts"
+import { noLeader, type Placements, type TopicMetadata } from "./Placements.ts"
 import { retrying } from "./Retry.ts"
 import { destinationOf, exchange, type Read, type Request, resultOf, type SendOptions } from "./Send.ts"
-import { ASK_AGAIN_MS, asLeader, CurrentRole, inRole, type Role, SILENT_MS } from "./Silence.ts"
+import { ASK_AGAIN_MS, CurrentRole, inRole, type Role, SILENT_MS } from "./Silence.ts"
 
 export {
   noLeader,
@@ -316,36 +308,6 @@ export class KafkaClient {
       this.cluster.topics.delete(name)
       return Effect.fail(noLeader(name, leaderless))
     })
-  }
-
-  /** Returns the address of a partition's leader. */
-  leaderAddress(name: string, partition: number, fresh = false): Effect.Effect<BrokerAddress, ClientError> {
-    return Effect.gen({ self: this }, function* () {
-      const topic = yield* this.placement(name, fresh)
-      const found = partitionsOf(topic).get(partition)
-      if (found === undefined) {
-        return yield* brokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `Partition ${partition} of ${name}`)
-      }
-      const broker = this.cluster.brokers.get(found.leaderId)
-      return broker ?? (yield* noLeader(name, found))
-    })
-  }
-
-  /** Runs a call at a partition's leader. After a retriable error, it retries with fresh metadata while `isWanted`. */
-  atLeader<A>(
-    name: string,
-    partition: number,
-    call: (connection: Connection) => Effect.Effect<A, ClientError>,
-    isWanted: () => boolean = () => true
-  ): Effect.Effect<A, ClientError> {
-    return this.retry((tries) =>
-      this.leaderAddress(name, partition, tries > 0).pipe(
-        Effect.flatMap((leader) =>
-          inRole(asLeader(keyOf(leader), [{ topic: name, partition }]), Effect.flatMap(this.advertised(leader), call))
-        ),
-        Effect.mapError((error) => (isWanted() ? error : notRetriable(error)))
-      )
-    )
   }
 
   /** The id of a broker that has just responded, or else of the first one. */

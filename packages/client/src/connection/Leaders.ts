@@ -20,9 +20,9 @@ export interface Place {
 /** A result for each place, in order. */
 export type Results<A> = ReadonlyArray<A | ClientError>
 
-export type LeaderCall<A> = (
+export type LeaderCall<A, P extends Place = Place> = (
   connection: Connection,
-  led: ReadonlyArray<Place>
+  led: ReadonlyArray<P>
 ) => Effect.Effect<Results<A>, ClientError>
 
 export interface LeaderOptions {
@@ -43,20 +43,24 @@ export function notPlaced(metadata: Placements, { topic, partition }: Place): Cl
 }
 
 /** Asks the leaders that the metadata names, and each of them once. The call gets the places with their epochs. */
-export const atLeadersIn = Effect.fnUntraced(function* <A>(
+export const atLeadersIn = Effect.fnUntraced(function* <A, P extends Place = Place>(
   client: KafkaClient,
   metadata: Placements,
-  places: ReadonlyArray<Place>,
-  { call, partitionsMax = places.length, timeoutMs, silent = "skip" }: LeaderOptions & { readonly call: LeaderCall<A> }
+  places: ReadonlyArray<P>,
+  {
+    call,
+    partitionsMax = places.length,
+    timeoutMs,
+    silent = "skip"
+  }: LeaderOptions & { readonly call: LeaderCall<A, P> }
 ): Effect.fn.Return<Results<A>> {
   const results = new Array<A | ClientError>(places.length)
-  const byLeader = new Map(metadata.brokers.map(({ nodeId }) => [nodeId, [] as Array<Place & { at: number }>]))
+  const byLeader = new Map(metadata.brokers.map(({ nodeId }) => [nodeId, [] as Array<P & { at: number }>]))
   yield* forEachInSlices(places.entries(), ([at, place]) => {
-    const { topic, partition } = place
     const found = partitionIn(metadata, place)
     if (found === undefined) results[at] = notPlaced(metadata, place)
-    else if (!byLeader.has(found.leaderId)) results[at] = noLeader(topic, found)
-    else byLeader.get(found.leaderId)!.push({ topic, partition, leaderEpoch: found.leaderEpoch, at })
+    else if (!byLeader.has(found.leaderId)) results[at] = noLeader(place.topic, found)
+    else byLeader.get(found.leaderId)!.push({ ...place, leaderEpoch: found.leaderEpoch, at })
   })
   const ask = (broker: BrokerAddress): Effect.Effect<void> => {
     const [led, address] = [byLeader.get(broker.nodeId)!, client.reach(broker)]
@@ -94,11 +98,11 @@ export const atLeaderAlone = <A>(
   )
 
 /** Reads again the places whose results `isWanted` selects, and returns all results. */
-export const readAgain = Effect.fnUntraced(function* <A, E>(
-  places: ReadonlyArray<Place>,
+export const readAgain = Effect.fnUntraced(function* <A, E, P extends Place>(
+  places: ReadonlyArray<P>,
   results: Results<A>,
   isWanted: (result: A | ClientError) => boolean,
-  read: (places: ReadonlyArray<Place>) => Effect.Effect<Results<A>, E>
+  read: (places: ReadonlyArray<P>) => Effect.Effect<Results<A>, E>
 ): Effect.fn.Return<Results<A>, E> {
   const wanted = results.flatMap((result, at) => (isWanted(result) ? at : []))
   if (wanted.length === 0) return results
@@ -118,12 +122,12 @@ const topicsIn = (places: ReadonlyArray<Place>): Array<string> => [...new Set(pl
  * Like `atLeadersIn`, by the cached metadata. A broker can still be the leader in another epoch than the cached one, so
  * a rejected epoch gets a second attempt at once, with fresh metadata.
  */
-export const atLeaders = Effect.fnUntraced(function* <A>(
+export const atLeaders = Effect.fnUntraced(function* <A, P extends Place = Place>(
   client: KafkaClient,
-  places: ReadonlyArray<Place>,
-  options: LeaderOptions & { readonly call: LeaderCall<A>; readonly fresh?: boolean }
+  places: ReadonlyArray<P>,
+  options: LeaderOptions & { readonly call: LeaderCall<A, P>; readonly fresh?: boolean }
 ): Effect.fn.Return<Results<A>, ClientError> {
-  const afresh = (asked: ReadonlyArray<Place>) =>
+  const afresh = (asked: ReadonlyArray<P>) =>
     Effect.flatMap(client.metadata(topicsIn(asked)), (metadata) => atLeadersIn(client, metadata, asked, options))
   const cached = options.fresh ? undefined : client.cachedPlacements(topicsIn(places))
   if (cached === undefined) return yield* afresh(places)
@@ -132,22 +136,42 @@ export const atLeaders = Effect.fnUntraced(function* <A>(
   )
 })
 
-/** Like `KafkaClient.atLeader`, for many partitions. A retry asks only for the results that are missing. */
-export const atEveryLeader = <A>(
+/** Fails unless every place has a result. A final error comes before a retriable one. */
+export function requireAll<A>(results: Results<A>): Effect.Effect<ReadonlyArray<A>, ClientError> {
+  const errors = results.filter(isError)
+  const error = errors.find(({ retriable }) => !retriable) ?? errors[0]
+  return error === undefined ? Effect.succeed(results as ReadonlyArray<A>) : Effect.fail(error)
+}
+
+/** Returns the address of each place's leader, for a caller that keeps its own connections. It prefers the cache. */
+export const leadersOf = Effect.fnUntraced(function* (
   client: KafkaClient,
-  places: ReadonlyArray<Place>,
-  options: LeaderOptions & { readonly call: LeaderCall<A> }
+  places: ReadonlyArray<Place>
+): Effect.fn.Return<Results<BrokerAddress>, ClientError> {
+  const metadata = client.cachedPlacements(topicsIn(places)) ?? (yield* client.metadata(topicsIn(places)))
+  const brokers = new Map(metadata.brokers.map((broker) => [broker.nodeId, client.reach(broker)]))
+  return places.map((place) => {
+    const found = partitionIn(metadata, place)
+    return found === undefined
+      ? notPlaced(metadata, place)
+      : (brokers.get(found.leaderId) ?? noLeader(place.topic, found))
+  })
+})
+
+/** Like `atLeaders`, until every place has a result. A retry asks only for those that are missing, with fresh metadata. */
+export const atEveryLeader = <A, P extends Place = Place>(
+  client: KafkaClient,
+  places: ReadonlyArray<P>,
+  options: LeaderOptions & { readonly call: LeaderCall<A, P> }
 ): Effect.Effect<ReadonlyArray<A>, ClientError> =>
   Effect.suspend(() => {
     let results: Results<A> | undefined
     return client.retry(
       Effect.fnUntraced(function* (tries) {
-        const ask = (asked: ReadonlyArray<Place>) =>
+        const ask = (asked: ReadonlyArray<P>) =>
           atLeaders(client, asked, { silent: "await", ...options, fresh: tries > 0 })
         results = yield* results === undefined ? ask(places) : readAgain(places, results, isError, ask)
-        const errors = results.filter(isError)
-        const error = errors.find(({ retriable }) => !retriable) ?? errors[0]
-        return error === undefined ? (results as ReadonlyArray<A>) : yield* error
+        return yield* requireAll(results)
       })
     )
   })

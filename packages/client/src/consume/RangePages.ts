@@ -31,12 +31,8 @@ const readRound = Effect.fnUntraced(function* (
   const byPlace = new Map<string, Range>()
   for (const range of ranges) byPlace.getOrInsert(keyOf(range), range)
   if (byPlace.size === 1) return new Map()
-  const call: LeaderCall<RangeRead> = (connection, led) =>
-    readAt(
-      connection,
-      led.map((place) => byPlace.get(keyOf(place))!),
-      { ...FETCH, responseBytes: RESPONSE_BYTES }
-    )
+  const call: LeaderCall<RangeRead, Range> = (connection, led) =>
+    readAt(connection, led, { ...FETCH, responseBytes: RESPONSE_BYTES })
   const asked = [...byPlace.values()]
   const reads = yield* Effect.catch(atLeaders(client, asked, { call }), Effect.succeed)
   return new Map(asked.map((range, at) => [range, isError(reads) ? reads : reads[at]!]))

@@ -13,6 +13,7 @@ import { topicConfigs } from "../admin/TopicAdmin.ts"
 import { brokerError, ClientError, clientError, notRetriable } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { atEveryLeader } from "../connection/Leaders.ts"
 import { fetchMany, noRecordsError } from "./Fetch.ts"
 import { TIMEOUTS } from "./Lane.ts"
 import {
@@ -111,33 +112,31 @@ export const readAt = Effect.fnUntraced(function* (
   return results.map((read) => (read instanceof ClientError ? read : { ...read, connection }))
 })
 
-/** Like `readAt`, at all leaders concurrently. After a retriable error of a range, the next round has fresh metadata. */
+/** Like `readAt`, at all leaders concurrently. It repeats a request that fails, and leaves a range's error to the caller. */
+export const readAtLeaders = (
+  client: KafkaClient,
+  ranges: ReadonlyArray<Range>,
+  options: ReadOptions
+): Effect.Effect<Array<Read | ClientError>, ClientError> =>
+  atEveryLeader(client, ranges, {
+    call: (connection, led) => Effect.map(readAt(connection, led, options), (reads) => reads.map((read) => ({ read })))
+  }).pipe(Effect.map((all) => all.map(({ read }) => read)))
+
+/** Like `readAtLeaders`, for a loop. After a retriable error of a range, the next round has fresh metadata. */
 export const readRound = Effect.fnUntraced(function* (
   client: KafkaClient,
   ranges: ReadonlyArray<Range>,
   options: ReadOptions
 ): Effect.fn.Return<Array<Read | ClientError>, ClientError> {
-  const leaders = yield* client.retry((tries) =>
-    Effect.forEach(ranges, ({ topic, partition }, at) =>
-      client.leaderAddress(topic, partition, tries > 0 && topic !== ranges[at - 1]?.topic)
-    )
-  )
-  const reads = new Map<Range, Read | ClientError>()
-  const readLed = Effect.fnUntraced(function* (led: ReadonlyArray<Range>) {
-    const found = yield* client.atLeader(led[0]!.topic, led[0]!.partition, (at) => readAt(at, led, options))
-    for (const [at, read] of found.entries()) reads.set(led[at]!, read)
-  })
-  yield* Effect.forEach(Map.groupBy(ranges, (_, at) => leaders[at]!.nodeId).values(), readLed, {
-    concurrency: "unbounded"
-  })
-  const failed = ranges.filter((range) => reads.get(range) instanceof ClientError)
+  const reads = yield* readAtLeaders(client, ranges, options)
+  const failed = ranges.filter((_, at) => reads[at] instanceof ClientError)
   if (failed.length > 0) client.askAnother()
   for (const [topic, topicId] of new Map(failed.map((range) => [range.topic, range.topicId])))
     if ((yield* client.retry(() => client.placement(topic, true))).topicId !== topicId)
       return yield* notRetriable(brokerError(ErrorCode.UNKNOWN_TOPIC_ID, `Topic ${topic}`, "it was deleted."))
   // An error ends a long poll at once.
-  if (failed.length > 0 && ![...reads.values()].some(hasMoved)) yield* Effect.sleep(ERROR_PAUSE_MS)
-  return ranges.map((range) => reads.get(range)!)
+  if (failed.length > 0 && !reads.some(hasMoved)) yield* Effect.sleep(ERROR_PAUSE_MS)
+  return reads
 })
 
 /** A broker passes over a gap that a batch follows, so a batch at the log's last offset shows that it withholds records. */
@@ -178,7 +177,7 @@ export const readNext = Effect.fnUntraced(function* (
   })
   const deadlineMs = (yield* nowMs) + TIMEOUTS.throttled * client.timeoutMs
   do {
-    const read = yield* client.atLeader(topic, partition, attempt)
+    const [read] = yield* atEveryLeader(client, [range], { call: (at) => Effect.map(attempt(at), (one) => [one]) })
     if (read !== undefined) return read
   } while ((yield* nowMs) < deadlineMs)
   return yield* throttledError(client, range)

@@ -7,7 +7,7 @@ import * as Effect from "effect/Effect"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { atEveryLeader, type Place } from "../connection/Leaders.ts"
+import { atEveryLeader } from "../connection/Leaders.ts"
 import { CurrentRole, type Role } from "../connection/Silence.ts"
 import { type Acks, type Appended, appendedOf, type ProduceTarget } from "./Produce.ts"
 
@@ -91,8 +91,6 @@ export function produceBatches(
   client: KafkaClient,
   batches: ReadonlyArray<Addressed>
 ): Effect.Effect<ReadonlyArray<Appended>, ClientError> {
-  const keyOf = ({ topic, partition }: Place): string => `${partition} ${topic}`
-  const byPlace = new Map(batches.map((batch) => [keyOf(batch), batch]))
   const write = (connection: Connection, own: ReadonlyArray<Addressed>): Effect.Effect<Results> =>
     CurrentRole.use((role) =>
       Effect.callback((resume) => {
@@ -100,9 +98,8 @@ export function produceBatches(
         writeBatches(connection, own, delivery, (results) => resume(Effect.succeed(results)))
       })
     )
-  const call = (connection: Connection, led: ReadonlyArray<Place>): Effect.Effect<Results> => {
-    const requests = inRequests(led.map((place) => byPlace.get(keyOf(place))!))
-    const all = Effect.forEach(requests, (own) => write(connection, own), { concurrency: "unbounded" })
+  const call = (connection: Connection, led: ReadonlyArray<Addressed>): Effect.Effect<Results> => {
+    const all = Effect.forEach(inRequests(led), (own) => write(connection, own), { concurrency: "unbounded" })
     return Effect.map(all, (results) => results.flat())
   }
   return atEveryLeader(client, batches, { call })

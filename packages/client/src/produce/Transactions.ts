@@ -23,11 +23,10 @@ import { askingFirst } from "../admin/AskingFirst.ts"
 import { listFeatures } from "../admin/FeatureAdmin.ts"
 import { isKnownToLack } from "../admin/Permitted.ts"
 import { brokerError, type ClientError, lacksOf, withLacks } from "../connection/ClientError.ts"
-import { keyOf } from "../connection/ClientOptions.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { atEveryLeader } from "../connection/Leaders.ts"
 import { RetryMsMax } from "../connection/Retry.ts"
-import { asLeader, inRole } from "../connection/Silence.ts"
 import type { Appended, ProducerIdentity } from "./Produce.ts"
 
 /** The first versions of the new protocol. Unlike later ones, they identify a topic by its name. */
@@ -169,26 +168,17 @@ export class Transactions {
   }
 
   #write(batches: Transaction["batches"], writing: Writing): Effect.Effect<void, ClientError> {
-    const client = this.#client
     const numbered = batches.map((batch, index) => ({ ...batch, index }))
     const lanes = [...Map.groupBy(numbered, ({ topic, partition }) => `${topic} ${partition}`).values()].map(
       (all): Lane => ({ topic: all[0]!.topic, partition: all[0]!.partition, batches: all, sequence: 0 })
     )
-    return client.retry((tries) =>
-      Effect.gen({ self: this }, function* () {
-        if (tries > 0) yield* client.metadata([...new Set(lanes.map(({ topic }) => topic))])
-        const leaders = yield* Effect.forEach(lanes, ({ topic, partition }) => client.leaderAddress(topic, partition))
-        yield* Effect.forEach(
-          Map.groupBy(lanes, (_, at) => leaders[at]!),
-          ([leader, led]) =>
-            inRole(
-              asLeader(keyOf(leader), led),
-              Effect.flatMap(client.advertised(leader), (connection) => this.#drain(connection, led, writing))
-            ),
-          { concurrency: "unbounded" }
-        )
-      })
-    )
+    // A call gets copies of its places, and a lane must keep its progress.
+    const places = lanes.map((lane) => ({ topic: lane.topic, partition: lane.partition, lane }))
+    const call = (connection: Connection, led: ReadonlyArray<(typeof places)[number]>) => {
+      const own = led.map(({ lane }) => lane)
+      return Effect.as(this.#drain(connection, own, writing), own)
+    }
+    return Effect.asVoid(atEveryLeader(this.#client, places, { call }))
   }
 
   /** Each request has the next batch of each partition. A batch without a response keeps its sequence number. */

@@ -20,6 +20,7 @@ import * as Scope from "effect/Scope"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { BrokerAddress } from "../connection/ClientOptions.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { isError, leadersOf } from "../connection/Leaders.ts"
 import { backoffMs } from "../connection/Retry.ts"
 import { Demand } from "./Demand.ts"
 import type { Delivery } from "./Locks.ts"
@@ -219,11 +220,10 @@ class Consumer implements ShareConsumer, SessionOwner {
     // An assignment shows that the group knows a topic under its current id. Every heartbeat repeats this lookup.
     const isAssigned = this.#assignment.some((assigned) => all.some(({ topicId }) => topicId === assigned.topicId))
     const led: Array<SharePartitionId & { readonly leader: BrokerAddress }> = []
-    for (const { topic, topicId, partition } of isAssigned ? all : []) {
-      const leader = yield* Effect.result(client.leaderAddress(topic, partition))
-      if (leader._tag === "Success") led.push({ topicId, partition, leader: leader.success })
-      else this.#isDoubted = true
-    }
+    const leaders = isAssigned ? yield* Effect.orElseSucceed(leadersOf(client, all), () => []) : []
+    for (const [at, leader] of leaders.entries())
+      if (!isError(leader)) led.push({ topicId: all[at]!.topicId, partition: all[at]!.partition, leader })
+    if (isAssigned && led.length < all.length) this.#isDoubted = true
     for (const { leader } of led) {
       if (this.#sessions.has(leader.nodeId)) continue
       const session = new ShareSession(this, leader)

@@ -11,6 +11,7 @@ import * as Batch from "@chronik-effect/core/record/RecordBatch.ts"
 import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Effect, type Scope } from "effect"
 import { describe, expect, it } from "vitest"
+import { leaderAddress } from "../../../../test/support/OnePartition.ts"
 import { makeProducer } from "../../../../test/support/Producer.ts"
 import type { Connection } from "../../src/connection/Connection.ts"
 import type { KafkaClient } from "../../src/connection/KafkaClient.ts"
@@ -127,7 +128,7 @@ describe("a leader that owes a response", () => {
     const places = [0, 1].map((partition) => ({ topic: "t", partition }))
     const played = world.play(
       Effect.fnUntraced(function* (client) {
-        const connection = yield* client.advertised(yield* client.leaderAddress("t", 0))
+        const connection = yield* client.advertised(yield* leaderAddress(client, "t", 0))
         world.delaysMs.set(1, 20_000)
         yield* world.change(4_500, { leaders: [2, 1, 3] })
         yield* inRole(asLeader(connection.address, places), connection.request(ProduceApi, { acks: 1 }))
@@ -255,7 +256,7 @@ describe("a call that any broker can serve", () => {
       Effect.fnUntraced(function* (client) {
         yield* client.placement("t")
         world.ownView = ownView
-        const lookUp = client.retry(() => client.leaderAddress("t", 0, true))
+        const lookUp = client.retry(() => leaderAddress(client, "t", 0, true))
         return (yield* Effect.all([lookUp, lookUp, lookUp])).map(({ nodeId }) => nodeId)
       })
     )
@@ -280,7 +281,7 @@ describe("a call that any broker can serve", () => {
       Effect.fnUntraced(function* (client) {
         yield* client.placement("t")
         Object.assign(world.view, { leaderEpoch: 0, leaders: [3, 3, 3] })
-        return yield* client.leaderAddress("t", 0, true)
+        return yield* leaderAddress(client, "t", 0, true)
       })
     )
     expect(played.result.nodeId).toBe(3)

@@ -4,9 +4,11 @@
  * A pending poll cannot take more partitions, so a mover that is in none is woken after a short time. Any error also
  * just wakes the movers, whose own fetches then handle it.
  */
+
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { BrokerAddress } from "@chronik-effect/client/connection/ClientOptions.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { leadersOf, requireAll } from "@chronik-effect/client/connection/Leaders.ts"
 import { type Range, readAt } from "@chronik-effect/client/consume/RangeReader.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -49,7 +51,7 @@ export class Arrivals {
   watch(ranges: ReadonlyArray<Range>): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {
       const woken = Deferred.makeUnsafe<void>()
-      const leaders = yield* Effect.forEach(ranges, (one) => this.#client.leaderAddress(one.topic, one.partition))
+      const leaders = yield* Effect.flatMap(leadersOf(this.#client, ranges), requireAll)
       const own: Array<Watch> = []
       for (const leader of new Map(leaders.map((one) => [one.nodeId, one])).values()) {
         const watch = {

@@ -4,7 +4,9 @@ import { groupOffsetsAt, PENDING_OFFSET } from "@chronik-effect/client/admin/Gro
 import { readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
 import { brokerError, ClientError, clientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { atEveryLeader } from "@chronik-effect/client/connection/Leaders.ts"
 import { recordsIn } from "@chronik-effect/client/consume/Fetch.ts"
 import { type Range, readRound } from "@chronik-effect/client/consume/RangeReader.ts"
 import { STAY_MS } from "@chronik-effect/client/jobs/JobTopics.ts"
@@ -105,14 +107,11 @@ export const deleteBefore = Effect.fnUntraced(function* (
   const placement = yield* client.placement(name, true)
   if (placement.topicId !== topicId)
     return yield* notRetriable(brokerError(ErrorCode.UNKNOWN_TOPIC_ID, `Topic ${name}`, "it was deleted."))
-  const leaderOf = ({ partition }: Position): number | undefined =>
-    placement.partitions.find(({ partitionIndex }) => partitionIndex === partition)?.leaderId
   const deleted: Array<Position> = []
-  const deleteLed = Effect.fnUntraced(function* (led: ReadonlyArray<Position>) {
+  const deleteLed = Effect.fnUntraced(function* (connection: Connection, led: ReadonlyArray<Position>) {
     const partitions = led.map(({ partition, offset }) => ({ partitionIndex: partition, offset }))
-    const { topics } = yield* client.atLeader(name, led[0]!.partition, (connection) =>
-      connection.request(DeleteRecordsApi, { topics: [{ name, partitions }], timeoutMs: DELETE_WAIT_MS })
-    )
+    const request = { topics: [{ name, partitions }], timeoutMs: DELETE_WAIT_MS }
+    const { topics } = yield* connection.request(DeleteRecordsApi, request)
     for (const { partitionIndex, errorCode, lowWatermark } of topics[0]?.partitions ?? []) {
       const error = brokerError(errorCode, `Deleting the moved jobs of ${name}, which grows otherwise`, null, [
         onTopic("DELETE", name)
@@ -120,7 +119,9 @@ export const deleteBefore = Effect.fnUntraced(function* (
       if (errorCode === ErrorCode.NONE) deleted.push({ partition: partitionIndex, offset: lowWatermark })
       else if (!error.retriable) return yield* error
     }
+    return led
   })
-  yield* Effect.forEach(Map.groupBy(before, leaderOf).values(), deleteLed, { concurrency: "unbounded" })
+  const places = before.map((position) => ({ ...position, topic: name }))
+  yield* atEveryLeader(client, places, { call: deleteLed })
   return deleted
 })

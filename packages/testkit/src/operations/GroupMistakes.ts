@@ -5,7 +5,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 import { recall } from "../harness/ReadHistory.ts"
-import { countRecords, type GroupView, lagAt, type Position } from "./Groups.ts"
+import { countRecords, type GroupView, lagsAt, type Position } from "./Groups.ts"
 import { partitionsOf } from "./Ranges.ts"
 import { atMost, isTypoOf } from "./Text.ts"
 import { lookUpTopic } from "./Topics.ts"
@@ -120,7 +120,8 @@ export const misspelledTopic = Effect.fnUntraced(function* (
       const topic = other.name ?? ""
       if (byTopic.has(topic) || !isTypoOf(own, topic)) continue
       if (harness.requests.find({ api: ["Fetch", "ShareFetch"], topic }).length > 0) continue
-      const lags = yield* Effect.forEach(partitionsOf(other), (partition) => lagAt(client, { topic, partition }, 0))
+      const starts = partitionsOf(other).map((partition) => ({ topic, partition, offset: 0 }))
+      const lags = yield* lagsAt(client, starts)
       if (lags.every(({ lag }) => lag === 0)) continue
       return (
         `The group reads the empty, auto-created topic "${own}", but the records are in "${topic}". Is one name ` +

@@ -63,28 +63,24 @@ export const countRecords = Effect.fnUntraced(function* (client: KafkaClient, ra
 })
 
 /**
- * Counts the records that a consumer at an offset has yet to process. The difference of the offsets would also count
+ * Counts the records that a consumer at each of these offsets has yet to process. The difference of the offsets would also count
  * markers, aborted records and compacted records, and most clients never commit past those. The records of an open
  * transaction count, because its commit may already have been acknowledged.
  */
-export const lagAt = Effect.fnUntraced(function* (
+export const lagsAt = Effect.fnUntraced(function* (
   client: KafkaClient,
-  { topic, partition }: TopicPartition,
-  offset: number
-) {
-  const { latest } = (yield* readOffsets(client, [{ topic, partition }], { latest: END }))[0]!
-  if (offset >= latest) return { end: latest, lag: 0 }
-  const { start, stable, end } = (yield* boundsOf(client, [{ topic, partition }]))[0]!
-  const from = Math.max(start, offset)
-  const decided = yield* countRecords(client, { topic, partition, from, end: stable, committedOnly: true })
-  const open = yield* countRecords(client, {
-    topic,
-    partition,
-    from: Math.max(from, stable),
-    end,
-    committedOnly: false
-  })
-  return { end, lag: decided + open }
+  places: ReadonlyArray<TopicPartition & { readonly offset: number }>
+): Effect.fn.Return<ReadonlyArray<Pick<Position, "end" | "lag">>, ClientError> {
+  const lags = (yield* readOffsets(client, places, { end: END })).map(({ end }) => ({ end, lag: 0 }))
+  const behind = places.flatMap((place, at) => (place.offset < lags[at]!.end ? { ...place, at } : []))
+  for (const [index, { start, stable, end }] of (yield* boundsOf(client, behind)).entries()) {
+    const { topic, partition, offset, at } = behind[index]!
+    const from = Math.max(start, offset)
+    const decided = { topic, partition, from, end: stable, committedOnly: true }
+    const open = { topic, partition, from: Math.max(from, stable), end, committedOnly: false }
+    lags[at] = { end, lag: (yield* countRecords(client, decided)) + (yield* countRecords(client, open)) }
+  }
+  return lags
 })
 
 /** Fails with a retriable error while a leader is missing, because a wait must not take an unknown count for 0. */
@@ -121,14 +117,18 @@ export const sharePositions = Effect.fnUntraced(function* (
   // A retry topic can have jobs before any worker has found it.
   for (const topic of [...topics, ...topics.map((one) => retryTopicOf(group.groupId, one))]) {
     const metadata = yield* lookUpTopic(client, topic)
-    for (const partition of metadata === undefined ? [] : partitionsOf(metadata)) {
-      const place = { topic, partition }
-      const started = byTopic.get(topic)?.find((one) => one.partition === partition && one.startOffset >= 0)
+    const places = (metadata === undefined ? [] : partitionsOf(metadata)).map((partition) => ({ topic, partition }))
+    const startedIn = ({ partition }: TopicPartition) =>
+      byTopic.get(topic)?.find((one) => one.partition === partition && one.startOffset >= 0)
+    const unstarted = places.flatMap((place) => (startedIn(place) ? [] : { ...place, offset: 0 }))
+    const wholeLags = (yield* lagsAt(client, unstarted)).values()
+    for (const place of places) {
+      const started = startedIn(place)
       positions.push({
         ...place,
         memberId: membersAt(place).at(-1)?.memberId ?? null,
         committed: started?.startOffset ?? null,
-        ...(started ? yield* shareLag(client, place, started) : yield* lagAt(client, place, 0)),
+        ...(started ? yield* shareLag(client, place, started) : wholeLags.next().value!),
         deliveries: sumDeliveries(started ? [started] : [])
       })
     }
@@ -152,7 +152,7 @@ export const viewGroup = Effect.fnUntraced(function* (
   const { claims } = harness
   const offsets = yield* groupOffsets(client, id)
   const assigned = group.members.flatMap((member) => member.assignment.map((one) => ({ ...one, member })))
-  const positions: Array<Position> = []
+  const places: Array<Omit<Position, "end" | "lag"> & { readonly offset: number }> = []
   const topics = new Set([...group.subscribed, ...[...offsets, ...assigned].map((one) => one.topic)])
   for (const topic of [...topics].sort()) {
     const metadata = yield* lookUpTopic(client, topic)
@@ -164,11 +164,11 @@ export const viewGroup = Effect.fnUntraced(function* (
       // A new owner may start at a lower offset than the previous one.
       const isKnown = member === undefined || claims.status(id, member, { topic, partition }).hasFetched
       const start = isKnown ? claims.start(id, metadata.topicId, partition) : undefined
-      const lag = yield* lagAt(client, { topic, partition }, committed ?? start ?? 0)
-      positions.push({ topic, partition, memberId: member?.memberId ?? null, committed, ...lag })
+      places.push({ topic, partition, memberId: member?.memberId ?? null, committed, offset: committed ?? start ?? 0 })
     }
   }
-  return { group, positions }
+  const lags = yield* lagsAt(client, places)
+  return { group, positions: places.map(({ offset: _, ...place }, at) => ({ ...place, ...lags[at]! })) }
 })
 
 /** Returns the retry topics that a share group would have as a job queue. */

@@ -16,7 +16,7 @@ import { WaitTimes } from "@chronik-effect/client/jobs/WaitTimes.ts"
 import { Clock, Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 import { appendSkip, awaitsMover, workerGroups } from "./ClockJobs.ts"
-import { type GroupView, lagAt, retryTopicsOf, totalLag, viewGroup } from "./Groups.ts"
+import { type GroupView, lagsAt, retryTopicsOf, totalLag, viewGroup } from "./Groups.ts"
 import { lookUpTopic } from "./Topics.ts"
 
 /** Returns the time at which each job's wait ends. */
@@ -39,7 +39,8 @@ export const dueDelayedJobs = Effect.fnUntraced(function* (client: KafkaClient, 
     if (waiting.clock.length === 0) continue
     const nowMs = yield* Clock.currentTimeMillis
     count += (yield* endsOf(client, waiting)).filter((endMs) => endMs <= nowMs).length
-    for (const one of positions) if (one.topic === topic) count += (yield* lagAt(client, one, one.end)).lag
+    const viewed = positions.flatMap((one) => (one.topic === topic ? { ...one, offset: one.end } : []))
+    for (const { lag } of yield* lagsAt(client, viewed)) count += lag
   }
   return count
 })
@@ -51,7 +52,7 @@ export const pendingRetries = Effect.fnUntraced(function* (client: KafkaClient, 
   for (const topic of topics) {
     if ((yield* lookUpTopic(client, topic)) === undefined) continue
     const viewedEnd = view.positions.find((one) => one.topic === topic)?.end ?? 0
-    count += (yield* lagAt(client, { topic, partition: 0 }, viewedEnd)).lag
+    count += (yield* lagsAt(client, [{ topic, partition: 0, offset: viewedEnd }]))[0]!.lag
   }
   return count
 })

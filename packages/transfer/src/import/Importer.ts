@@ -18,6 +18,7 @@ import { IMPORT_BATCHES_MAX } from "@chronik-effect/core/record/Import.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { onCluster, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import { Effect } from "effect"
+import { atLeader } from "../../../../test/support/OnePartition.ts"
 
 const REQUEST_BYTES = 1024 * 1024
 const FILLER_OFFSETS_MAX = 2 ** 31 - 1
@@ -89,7 +90,7 @@ export const requestImport = Effect.fnUntraced(function* (
 
 /** Returns the offset at which an import continues. */
 export const importedEnd = (client: KafkaClient, target: ImportTarget): Effect.Effect<number, ClientError> =>
-  client.atLeader(target.topic, target.partition, (at) => requestImport(at, target, [], client.timeoutMs))
+  atLeader(client, target.topic, target.partition, (at) => requestImport(at, target, [], client.timeoutMs))
 
 /** Returns the batches of one request that continues at `offset`, with a filler for each gap. */
 const nextRequest = (
@@ -133,7 +134,7 @@ export const importBatches = Effect.fnUntraced(function* (
     end = undefined
     return yield* requestImport(connection, target, nextRequest(batches, from, endOffset), client.timeoutMs)
   })
-  while (end < endOffset) end = yield* client.atLeader(topic, partition, attempt)
+  while (end < endOffset) end = yield* atLeader(client, topic, partition, attempt)
   return end
 })
 

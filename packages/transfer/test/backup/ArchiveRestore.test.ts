@@ -22,6 +22,7 @@ import { afterAll, expect, it, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { lastStableOffset, listOffset } from "../../../../test/support/Offsets.ts"
+import { atLeader } from "../../../../test/support/OnePartition.ts"
 import { onImports } from "../../../../test/support/PrivateFaults.ts"
 import { makeProducer } from "../../../../test/support/Producer.ts"
 import { readPartition } from "../../../../test/support/ReadRecords.ts"
@@ -178,7 +179,7 @@ it("closes an unfinished topic to clients, and resumes it only from the same poi
     ])
   )
   const topics = [{ topic, partitions: [{ fetchOffset: 1 }] }]
-  const fetched = await on((client) => client.atLeader(topic, 0, (at) => at.requestIn(FetchApi, 12, { topics })))
+  const fetched = await on((client) => atLeader(client, topic, 0, (at) => at.requestIn(FetchApi, 12, { topics })))
   expect(fetched.responses[0]!.partitions[0]!.errorCode).toBe(ErrorCode.OFFSET_NOT_AVAILABLE)
   expect((await commandLine("doctor", bootstrap)).stdout).toContain("The restore of topic half is unfinished")
   const backup = await commandLine("backup", join(folder, "backup"), "--topic", topic, "-b", bootstrap)

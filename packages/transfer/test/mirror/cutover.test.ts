@@ -7,6 +7,7 @@ import { Clock, Duration, Effect, Fiber, Latch } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest"
 import { deleteRecords } from "../../../../test/support/DeleteRecords.ts"
+import { atLeader } from "../../../../test/support/OnePartition.ts"
 import { alterCopies } from "../../src/import/TopicRequests.ts"
 import { cutover } from "../../src/mirror/cutover/Cutover.ts"
 import { follow } from "../../src/mirror/Follow.ts"
@@ -209,7 +210,7 @@ it("waits for the default, the learned or the given idle time", async () => {
 
 it.for([0, 3])("takes nothing from a recreated topic that is fetched by name and starts at %i", async (start) => {
   const copies = await openCopies()
-  const connection = await run(copies.all[0]!.source.client.atLeader(t, 0, Effect.succeed))
+  const connection = await run(atLeader(copies.all[0]!.source.client, t, 0, Effect.succeed))
   connection.offered = new Map(connection.offered).set(FetchApi.key, { minVersion: 4, maxVersion: 12 })
   const errors: Array<string> = []
   const round = Effect.andThen(

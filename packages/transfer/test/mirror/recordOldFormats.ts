@@ -1,4 +1,5 @@
 /** Writes `oldFormats.json`: logs of Kafka 2.8 in all message formats and codecs, and what its Java consumer reads. */
+
 import { execFileSync } from "node:child_process"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -11,6 +12,7 @@ import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import { distribution, kafkaJars } from "../../../../test/kafka/Jars.ts"
 import { freeNodePorts, LIGHT_JVM, launchKafka } from "../../../../test/kafka/Launcher.ts"
+import { atLeader } from "../../../../test/support/OnePartition.ts"
 import { makeProducer } from "../../../../test/support/Producer.ts"
 
 const STAGES = [
@@ -67,7 +69,7 @@ const record = Effect.fnUntraced(function* (client: KafkaClient, topic: string, 
     count++
   }
   const from = { topic, topicId: "", partition: 0, offset: 0, maxBytes: 1e6, minBytes: 1, maxWaitMs: 0 }
-  const { records } = yield* client.atLeader(topic, 0, (connection) => fetchOnce(connection, from))
+  const { records } = yield* atLeader(client, topic, 0, (connection) => fetchOnce(connection, from))
   return { topic, fetched: Buffer.from(records).toString("base64"), consumed: consume(topic, count) }
 })
 

@@ -6,6 +6,7 @@ import { type Acl, Operation, PatternType, Permission, ResourceType } from "@chr
 import { command } from "@chronik-effect/core/text/Command.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
+import { atLeader } from "../../../../test/support/OnePartition.ts"
 import { makeProducer } from "../../../../test/support/Producer.ts"
 import { readHistories } from "../../src/mirror/cutover/Tails.ts"
 import { chooseFence } from "../../src/mirror/fence/FencePlan.ts"
@@ -76,7 +77,7 @@ it("asks for producers although the last batches cannot be read, and calls a his
     await run(producer.send("slow", 0, [{ timestamp: nowMs - age * 10_000, value: null }]))
   const { mirrored } = await run(syncTopics(mirror))
   const bounds = await run(readBounds(source, mirrored))
-  const connection = await run(source.atLeader("slow", 0, Effect.succeed))
+  const connection = await run(atLeader(source, "slow", 0, Effect.succeed))
   const request = connection.requestIn.bind(connection)
   const without = async (name: string) => {
     connection.requestIn = (api, ...rest) =>

@@ -20,6 +20,7 @@ import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_Tx
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { listOffset } from "../../../support/Offsets.ts"
+import { atLeader } from "../../../support/OnePartition.ts"
 import { exponential } from "../../kernel/Draw.ts"
 import { BANK, type ClientWorld } from "./ClientWorld.ts"
 import { committedOffset, readCommitted } from "./CommittedReads.ts"
@@ -169,7 +170,7 @@ class Teller {
     const baseSequence = this.#sequences.get(partition) ?? 0
     const numbers = { ...this.#producer, baseSequence, transactional: true }
     const records = buildBatch([{ value: new TextEncoder().encode(id) }], numbers)
-    yield* this.#kafka.atLeader(BANK, partition, (connection) =>
+    yield* atLeader(this.#kafka, BANK, partition, (connection) =>
       Effect.gen({ self: this }, function* (this: Teller) {
         const { produceTimeoutMs } = this.#world.options
         const request = {

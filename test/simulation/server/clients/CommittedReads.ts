@@ -13,13 +13,14 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
+import { atLeader } from "../../../support/OnePartition.ts"
 import { idOf, type Place } from "./ClientWorld.ts"
 
 const FETCH_BYTES = 64 * 1024
 
 /** Fetches once from `offset`. Returns the first word of each record, and the next offset to fetch. */
 export const readCommitted = (kafka: KafkaClient, { topic, partition }: Place, offset: number) =>
-  kafka.atLeader(topic, partition, (connection) =>
+  atLeader(kafka, topic, partition, (connection) =>
     Effect.gen(function* () {
       const { topicId } = yield* kafka.topic(topic)
       const from = { partition, fetchOffset: offset, partitionMaxBytes: FETCH_BYTES }

@@ -13,6 +13,7 @@ import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_Dele
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { listOffset } from "../../../support/Offsets.ts"
+import { atLeader } from "../../../support/OnePartition.ts"
 import { makeProducer } from "../../../support/Producer.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { Violation } from "../../check/Checker.ts"
@@ -51,7 +52,7 @@ const deleteRecords: Act = (world, kafka, random) => {
   const place = random.pick(world.places)
   const { topic, partition } = place
   const offset = random.between(0, world.records.acknowledgedEnd(nameOf(place)))
-  return kafka.atLeader(topic, partition, (connection) =>
+  return atLeader(kafka, topic, partition, (connection) =>
     Effect.gen(function* () {
       world.records.deleting(nameOf(place), offset)
       const response = yield* connection.request(DeleteRecordsApi, {

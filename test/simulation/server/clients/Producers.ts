@@ -12,6 +12,7 @@ import {
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
+import { atLeader } from "../../../support/OnePartition.ts"
 import { exponential } from "../../kernel/Draw.ts"
 import { type ClientWorld, nameOf, type Place } from "./ClientWorld.ts"
 
@@ -26,7 +27,7 @@ interface Pending {
 const rangeOf = (ids: ReadonlyArray<string>): string => (ids.length === 1 ? ids[0]! : `${ids[0]}-${ids.at(-1)}`)
 
 const sendTo = (world: ClientWorld, kafka: KafkaClient, place: Place, acks: Acks, batches: ReadonlyArray<Pending>) =>
-  kafka.atLeader(place.topic, place.partition, (connection) =>
+  atLeader(kafka, place.topic, place.partition, (connection) =>
     Effect.gen(function* () {
       const { topicId } = yield* kafka.topic(place.topic)
       const lane = yield* produceLane(connection, { ...place, topicId }, acks, world.options.produceTimeoutMs)

@@ -8,6 +8,7 @@ import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import { listOffset } from "../../../support/Offsets.ts"
+import { atLeader } from "../../../support/OnePartition.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import type { SeenRecord } from "../RecordHistory.ts"
 import { type ClientWorld, idOf, nameOf, type Place } from "./ClientWorld.ts"
@@ -21,7 +22,7 @@ const PAUSE_MS = 20
  * the log start.
  */
 export const readOn = (world: ClientWorld, kafka: KafkaClient, place: Place, offset: number) =>
-  kafka.atLeader(place.topic, place.partition, (connection) =>
+  atLeader(kafka, place.topic, place.partition, (connection) =>
     Effect.gen(function* () {
       const { topicId } = yield* kafka.topic(place.topic)
       const from = { ...place, topicId, offset, maxBytes: FETCH_BYTES, minBytes: 1, maxWaitMs: FETCH_WAIT_MS }

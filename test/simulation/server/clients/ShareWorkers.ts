@@ -1,8 +1,10 @@
 /** Share group members that accept, release, reject and renew records. Some hang past their locks, and some vanish. */
+
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
+import { leaderAddress } from "../../../support/OnePartition.ts"
 import { exponential, uniform, weighted } from "../../kernel/Draw.ts"
 import type { Verdict, Verdicts } from "../ShareHistory.ts"
 import type { ClientWorld } from "./ClientWorld.ts"
@@ -48,7 +50,7 @@ export const openSession = (
   places: ReadonlyArray<SharePlace>
 ) =>
   Effect.gen(function* () {
-    const leader = yield* kafka.leaderAddress(places[0]!.topic, places[0]!.partition)
+    const leader = yield* leaderAddress(kafka, places[0]!.topic, places[0]!.partition)
     return new ShareSession(shares, yield* kafka.dedicated(leader), leader.nodeId, memberId, places)
   })
 

@@ -14,6 +14,7 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
 import { expect, test } from "vitest"
 import { deleteRecords } from "../../../support/DeleteRecords.ts"
+import { atLeader } from "../../../support/OnePartition.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import { EPOCH_MS } from "../SimProcess.ts"
 import { playScene, type Scene } from "../scenes/Scene.ts"
@@ -139,7 +140,7 @@ class Run {
     } else {
       const partitionData = [{ index, records: buildBatch([{ timestamp: EPOCH_MS, value: null }]) }]
       const request = { acks: -1, timeoutMs: 5_000, topicData: [{ name: topic, partitionData }] }
-      scene.ask("a record", (kafka) => kafka.atLeader(topic, index, (one) => one.requestIn(ProduceApi, 9, request)))
+      scene.ask("a record", (kafka) => atLeader(kafka, topic, index, (one) => one.requestIn(ProduceApi, 9, request)))
     }
   }
 

@@ -13,6 +13,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Cause, Effect, Exit } from "effect"
 import { listOffset } from "../../../support/Offsets.ts"
+import { atLeader } from "../../../support/OnePartition.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { exponential } from "../../kernel/Draw.ts"
 import { idOf, type Place } from "../clients/ClientWorld.ts"
@@ -130,7 +131,7 @@ export class Application {
     return Effect.suspend(() => {
       const id = `r${this.#records++}`
       const batch = buildBatch([{ value: utf8Bytes(`${id} ${"x".repeat(bytes)}`) }])
-      const send = kafka.atLeader(topic.name, partition, (connection) =>
+      const send = atLeader(kafka, topic.name, partition, (connection) =>
         Effect.gen({ self: this }, function* () {
           const target = { topic: topic.name, partition, topicId: (yield* kafka.placement(topic.name)).topicId }
           const lane = yield* produceLane(connection, target, -1, TIMEOUT_MS)

@@ -12,6 +12,7 @@ import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
 import { Context, Effect } from "effect"
 import { MemoryStore, storeFailure } from "../../../../packages/transfer/test/objects/MemoryStore.ts"
 import { lastStableOffset, listOffset } from "../../../support/Offsets.ts"
+import { atLeader } from "../../../support/OnePartition.ts"
 import { makeProducer } from "../../../support/Producer.ts"
 import { readPartition } from "../../../support/ReadRecords.ts"
 import { brokerOf } from "../ServerCluster.ts"
@@ -162,7 +163,9 @@ export class AdoptionScene {
         committed.map((offset) => offset - START)
       )
       const from = { topic, topicId, partition, offset: START + 10, ...LIMITS }
-      const { records } = scene.ask("a fetch", (kafka) => kafka.atLeader(topic, partition, (at) => fetchOnce(at, from)))
+      const { records } = scene.ask("a fetch", (kafka) =>
+        atLeader(kafka, topic, partition, (at) => fetchOnce(at, from))
+      )
       const { leaderEpoch } = scene.partition(scene.leaderOf(topic, partition), topic, partition)!
       scene.must(
         "no batch is ahead of its leader",

@@ -13,6 +13,7 @@ import { EndTxnApi } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
 import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_TxnOffsetCommit.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Clock, Effect } from "effect"
+import { atLeader } from "../../../support/OnePartition.ts"
 
 const TIMEOUT_MS = 5_000
 const PAUSE_MS = 20
@@ -87,7 +88,7 @@ export class Writer {
 
   /** Produces without calling `join`, in either protocol version. */
   readonly write = (kafka: KafkaClient, topic: string, record: RecordInput, partition = 0) =>
-    kafka.atLeader(topic, partition, (connection) =>
+    atLeader(kafka, topic, partition, (connection) =>
       Effect.gen({ self: this }, function* (this: Writer) {
         const { transactionalId, producerId, producerEpoch } = this
         const key = `${topic}/${partition}`

@@ -6,6 +6,7 @@ import { resetPartition } from "@chronik-effect/client/admin/ResetAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { Effect } from "effect"
+import { atLeader } from "../../../support/OnePartition.ts"
 import { makeProducer } from "../../../support/Producer.ts"
 import { imageAt } from "../ServerWiping.ts"
 import type { Play, Scene } from "./Scene.ts"
@@ -66,7 +67,7 @@ const newDisk = (scene: Scene): void => {
   scene.must("the other partition keeps its records", endOf(scene, 1) === 3)
   const topics = [{ topic: TOPIC, partitions: [{ partition: 0, leaderEpoch: 0 }] }]
   const response = scene.ask("the end of the lost epoch", (kafka) =>
-    kafka.atLeader(TOPIC, 0, (connection) => connection.request(OffsetForLeaderEpochApi, { topics }))
+    atLeader(kafka, TOPIC, 0, (connection) => connection.request(OffsetForLeaderEpochApi, { topics }))
   )
   scene.must("a consumer of the lost epoch detects the truncation", response.topics[0]!.partitions[0]!.endOffset === 0)
 }

@@ -9,6 +9,7 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
+import { atLeader } from "../../../support/OnePartition.ts"
 import { committedOffset, readCommitted } from "../clients/CommittedReads.ts"
 import type { Play, Scene } from "./Scene.ts"
 import { Writer } from "./Writer.ts"
@@ -205,7 +206,7 @@ const deposed = (scene: Scene): void => {
   const marker = { producerId, producerEpoch, transactionResult: false, coordinatorEpoch: -1, transactionVersion: 0 }
   const topics = [{ name: TOPIC, partitionIndexes: [0] }]
   const code = scene.ask("a stale marker", (kafka) =>
-    kafka.atLeader(TOPIC, 0, (connection) =>
+    atLeader(kafka, TOPIC, 0, (connection) =>
       Effect.map(
         connection.request(WriteTxnMarkersApi, { markers: [{ ...marker, topics }] }),
         ({ markers }) => markers[0]!.topics[0]!.partitions[0]!.errorCode
@@ -270,7 +271,7 @@ const mixedEpochs = (scene: Scene): void => {
   })
   const request = { transactionalId, acks: -1, timeoutMs: 5_000, topicData: [{ name: TOPIC, partitionData }] }
   const { responses } = scene.ask("two epochs in one request", (kafka) =>
-    kafka.atLeader(TOPIC, 0, (connection) => connection.requestIn(ProduceApi, 12, request))
+    atLeader(kafka, TOPIC, 0, (connection) => connection.requestIn(ProduceApi, 12, request))
   )
   for (const { index, errorCode } of responses[0]!.partitionResponses) {
     scene.must(`batch ${index} is rejected, got code ${errorCode}`, errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING)

@@ -1,4 +1,5 @@
 /** Producers that write one batch each, and a check that every replica knows how long ago that was. */
+
 import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -8,6 +9,7 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
+import { atLeader } from "../../../support/OnePartition.ts"
 import { Violation } from "../../check/Checker.ts"
 import { exponential } from "../../kernel/Draw.ts"
 import type { OperatedCluster } from "../operators/OperatedCluster.ts"
@@ -48,7 +50,7 @@ export class Ages {
       const record = { timestamp: 1, value: new Uint8Array(random.below(2_000)) }
       const records = buildBatch([record], { producerId, producerEpoch: 0, baseSequence: 0 })
       const topicData = [{ name: TOPIC, partitionData: [{ index: partition, records }] }]
-      const send = kafka.atLeader(TOPIC, partition, (connection) =>
+      const send = atLeader(kafka, TOPIC, partition, (connection) =>
         Effect.flatMap(connection.requestIn(ProduceApi, 9, { acks: -1, timeoutMs: 5_000, topicData }), (response) => {
           const { errorCode } = response.responses[0]!.partitionResponses[0]!
           return errorCode === ErrorCode.NONE ? Effect.void : brokerError(errorCode, "Writing a batch")

@@ -86,7 +86,7 @@ const tail = (
 ): Effect.Effect<never, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
     const { client, topic, topicId } = setup
-    const connection = yield* client.dedicated(yield* client.leaderAddress(topic, partition))
+    const connection = yield* client.dedicated(setup.leaders[partition]!)
     let offset = setup.startOffsets[partition]!
     while (true) {
       const from = {
@@ -114,7 +114,7 @@ export const consume = (context: ModeContext): Effect.Effect<void, ClientError, 
       Array.from({ length: plan.concurrency }, (_, i) => i % setup.startOffsets.length),
       (partition) =>
         Effect.gen(function* () {
-          const address = yield* setup.client.leaderAddress(setup.topic, partition)
+          const address = setup.leaders[partition]!
           return { connection: yield* setup.client.dedicated(address, { reuseFrames: true }), partition }
         }),
       { concurrency: 32 }
@@ -203,7 +203,7 @@ function countRecords(bytes: Uint8Array, offset: number): { readonly records: nu
 export const metadata = (context: ModeContext): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
     const { setup, plan } = context
-    const address = yield* setup.client.leaderAddress(setup.topic, 0)
+    const address = setup.leaders[0]!
     const connections = yield* Effect.forEach(
       Array.from({ length: plan.concurrency }),
       () => setup.client.dedicated(address),

@@ -7,7 +7,9 @@
 import { END, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { BrokerAddress } from "@chronik-effect/client/connection/ClientOptions.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { leadersOf, requireAll } from "@chronik-effect/client/connection/Leaders.ts"
 import { initProducerId, produceLane } from "@chronik-effect/client/produce/Produce.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
@@ -24,6 +26,8 @@ export interface Setup {
   readonly topicId: string
   /** Whether the topic existed before the run. If so, it may contain other records, and is not deleted. */
   readonly preexisting: boolean
+  /** The leader of each partition when the run began. */
+  readonly leaders: ReadonlyArray<BrokerAddress>
   /** The log start offset of each partition. */
   readonly firstOffsets: ReadonlyArray<number>
   /** End offset of each partition when the run began. */
@@ -63,7 +67,8 @@ export const prepareSetup = (
     const logs = yield* readOffsets(client, places, { start: START, end: END })
     const firstOffsets = logs.map(({ start }) => start)
     const startOffsets = logs.map(({ end }) => end)
-    return { client, topic: name, topicId: topic.topicId, preexisting, firstOffsets, startOffsets }
+    const leaders = yield* Effect.flatMap(leadersOf(client, places), requireAll)
+    return { client, topic: name, topicId: topic.topicId, preexisting, leaders, firstOffsets, startOffsets }
   })
 
 /**
@@ -81,7 +86,7 @@ export const openLanes = (
   const open = (partition: number) =>
     Effect.gen(function* () {
       const index = ledger.openLane(partition)
-      const connection = yield* client.dedicated(yield* client.leaderAddress(topic, partition), { reuseFrames: true })
+      const connection = yield* client.dedicated(setup.leaders[partition]!, { reuseFrames: true })
       const sink = yield* produceLane(connection, { topic, topicId, partition }, plan.acks, client.timeoutMs)
       const source = new BatchSource(plan, ledger.tag, index, recordsPerBatch)
       if (plan.idempotent) source.setProducer(yield* initProducerId(client))
@@ -94,7 +99,7 @@ export const openLanes = (
 
 /** Opens a lane for each entry of `partitions`. The lanes share one producer id, and one connection per leader. */
 const openSharedLanes = Effect.fnUntraced(function* (
-  { client, topic, topicId }: Setup,
+  { client, topic, topicId, leaders }: Setup,
   plan: Plan,
   ledger: Ledger,
   partitions: ReadonlyArray<number>
@@ -104,7 +109,7 @@ const openSharedLanes = Effect.fnUntraced(function* (
   const producers = new Map<number, SharedProducer>()
   const lanes: Array<Lane> = []
   for (const partition of partitions) {
-    const leader = yield* client.leaderAddress(topic, partition)
+    const leader = leaders[partition]!
     if (!producers.has(leader.nodeId)) {
       const connection = yield* client.dedicated(leader)
       const version = connection.versionOf(ProduceApi)

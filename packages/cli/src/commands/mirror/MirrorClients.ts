@@ -57,7 +57,6 @@ function namedClient(side: Side, options: KafkaClientOptions, scope: Scope.Scope
     override annotate: KafkaClient["annotate"] = (error) => named(side, super.annotate(error))
     override metadata: KafkaClient["metadata"] = (...all) =>
       Effect.tap(withName(super.metadata(...all)), () => Effect.sync(() => reached.add(side)))
-    override leaderAddress: KafkaClient["leaderAddress"] = (...all) => withName(super.leaderAddress(...all))
     override dedicated: KafkaClient["dedicated"] = (...all) => {
       const open = withName(Effect.tap(super.dedicated(...all), requireVersions))
       return side === "source" ? Effect.map(open, (connection) => brokenApis.watch(connection, open)) : open

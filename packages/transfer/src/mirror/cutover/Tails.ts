@@ -1,6 +1,9 @@
 /** Reads who wrote the last batches of the source's partitions, and when. What it cannot read makes a history partial. */
+
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { atEveryLeader } from "@chronik-effect/client/connection/Leaders.ts"
 import { ifOffered, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
 import { hasMoved } from "@chronik-effect/client/consume/RangeRead.ts"
 import { type Range, type Read, readRound } from "@chronik-effect/client/consume/RangeReader.ts"
@@ -104,13 +107,14 @@ const readTails = Effect.fnUntraced(function* (
   }
 })
 
-const describeProducers = (source: KafkaClient, led: ReadonlyArray<Range>) => {
+/** Gives each range the whole response. */
+const describeProducers = (connection: Connection, led: ReadonlyArray<Range>) => {
   const topics = Array.from(
     Map.groupBy(led, ({ topic }) => topic),
     ([name, ranges]) => ({ name, partitionIndexes: ranges.map(({ partition }) => partition) })
   )
-  return source.atLeader(led[0]!.topic, led[0]!.partition, (at) =>
-    ifOffered(at.request(DescribeProducersApi, { topics }))
+  return Effect.map(ifOffered(connection.request(DescribeProducersApi, { topics })), (response) =>
+    led.map(() => response)
   )
 }
 
@@ -120,9 +124,7 @@ const addProducers = Effect.fnUntraced(function* (
   tails: ReadonlyMap<string, ReadonlyArray<Tail>>
 ): Effect.fn.Return<void, ClientError> {
   const ranges = [...tails.values()].flat().flatMap(({ from, range }) => (from > 0 ? [range] : []))
-  const leaders = yield* Effect.forEach(ranges, ({ topic, partition }) => source.leaderAddress(topic, partition, false))
-  const shares = Map.groupBy(ranges, (_, at) => leaders[at]!.nodeId).values()
-  const results = yield* Effect.forEach(shares, (led) => describeProducers(source, led), { concurrency: "unbounded" })
+  const results = [...new Set(yield* atEveryLeader(source, ranges, { call: describeProducers }))]
   const idsOf = (all: ReadonlyArray<Tail>) => new Set(all.flatMap(({ writes }) => writes.map((one) => one.producerId)))
   const known = new Map(Array.from(tails, ([name, all]) => [name, idsOf(all)]))
   for (const { name, partitions } of results.flatMap((response) => response?.topics ?? []))

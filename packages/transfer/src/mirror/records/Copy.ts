@@ -3,7 +3,7 @@ import { deleteRecordsBelow } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
-import { readAt } from "@chronik-effect/client/consume/RangeReader.ts"
+import { readAtLeaders } from "@chronik-effect/client/consume/RangeReader.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -100,11 +100,11 @@ export class PartitionCopy {
   /** A leader that has just changed can report an older end, so only a rejected fetch proves a truncation. */
   #endsEarly(sourceEnd: number): Effect.Effect<never, ClientError> {
     return Effect.gen({ self: this }, function* () {
-      const { client, topic, partition } = this.source
+      const { client } = this.source
       const reason = `ends at offset ${sourceEnd} in the source, but its copy at ${this.end}`
       yield* requireCurrentLeaders(client, [this.topic])
       const range = { ...this.source, from: this.end, end: this.end + 1 }
-      const read = (yield* client.atLeader(topic, partition, (at) => readAt(at, [range], { maxBytes: 1 })))[0]!
+      const read = (yield* readAtLeaders(client, [range], { maxBytes: 1 }))[0]!
       if ("code" in read && read.code === ErrorCode.OFFSET_OUT_OF_RANGE)
         return yield* this.#stop({ _tag: "source-truncated", ...this.#place, sourceEnd, targetEnd: range.from })
       const advice = "Wait for its leader to catch up. If this lasts, the source has lost records."
