@@ -1,4 +1,5 @@
 /** The connections that a client's calls share, and the choice of a broker for a call that any of them can serve. */
+import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { BrokerOrder } from "./BrokerOrder.ts"
@@ -24,8 +25,10 @@ class Attempts {
   run<A>(call: Call<A>, connection: Connection): Effect.Effect<A, ClientError> {
     return RequestGate.use((outer) =>
       Effect.provideService(call(connection), RequestGate, (to, api, version, value) => {
-        if (api.changesState) this.changer ??= connection
-        return api.changesState && this.changer !== connection ? Effect.never : outer?.(to, api, version, value)
+        // A producer id that goes unused is harmless.
+        const isChange = api.changesState && api.key !== InitProducerIdApi.key
+        if (isChange) this.changer ??= connection
+        return isChange && this.changer !== connection ? Effect.never : outer?.(to, api, version, value)
       })
     )
   }

@@ -61,7 +61,7 @@ export class Lane {
     this.#reads.push(read)
     this.isAwaited = false
     this.bufferedBytes += read.receivedBytes + READ_BYTES
-    this.range = { ...this.range, from: read.nextOffset }
+    this.range = { ...this.range, from: read.nextOffset, lastEpoch: read.epochs?.last }
     this.batchBytes = read.batches[0]?.length ?? this.batchBytes
     this.succeed(this.isFinite || read.nextOffset < read.stableOffset ? "more" : "unknown")
   }

@@ -9,7 +9,7 @@ import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
-import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { ConnectionPurpose, type KafkaClient } from "../connection/KafkaClient.ts"
 import { RetryMsMax } from "../connection/Retry.ts"
 import { commit, heartbeat, type Identity, LEAVE_EPOCH, locate, MEMBERSHIP_LOST } from "./MemberCalls.ts"
 import { Membership, type Order, type Step } from "./Membership.ts"
@@ -35,6 +35,8 @@ const RETRY_MS_MAX = 1_000
 const NOTICE_INTERVAL_MS = 10_000
 
 export class Member {
+  /** By partition, the latest leader epoch that the group has read. It is committed too, and the reader keeps it current. */
+  readonly lastEpochs: Map<number, number | undefined> = new Map()
   readonly #client: KafkaClient
   readonly #options: MemberOptions
   readonly #machine = new Membership()
@@ -91,7 +93,11 @@ export class Member {
     yield* Effect.raceFirst(this.#serve(), this.#giveUp())
     if (this.#hasAsked) yield* this.#sendLeave()
     if (this.#failure !== undefined) return yield* this.#failure
-  }).pipe(Effect.provideService(RetryMsMax, RETRY_MS_MAX))
+  }).pipe(
+    Effect.provideService(RetryMsMax, RETRY_MS_MAX),
+    // Responses come in order, so a heartbeat must not wait behind a slow write.
+    Effect.provideService(ConnectionPurpose, "group")
+  )
 
   #serve(): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {
@@ -152,13 +158,16 @@ export class Member {
         })
       case "Locate":
         return Effect.map(locate(client, member, step.epoch, step.partitions), (positions) => {
+          for (const { partition, lastEpoch } of positions) this.lastEpochs.set(partition, lastEpoch)
           machine.located(positions)
           if (positions.length < step.partitions.length) machine.failed(this.#nowMs())
         })
-      case "Commit":
-        return Effect.map(commit(client, member, step.epoch, step.positions), () =>
+      case "Commit": {
+        const offsets = step.positions.map((one) => ({ ...one, lastEpoch: this.lastEpochs.get(one.partition) }))
+        return Effect.map(commit(client, member, step.epoch, offsets), () =>
           machine.committed(step.positions, this.#nowMs())
         )
+      }
     }
   }
 

@@ -13,11 +13,14 @@ export interface Identity {
   readonly group: string
   readonly memberId: string
   readonly topic: string
-  /** Offsets belong to this topic, and not to a later one with its name. */
+  /** Offsets belong to this topic, and not to a later one with its name, if the broker takes commits by id. */
   readonly topicId: string
   /** How long the group waits for this member to give up a partition. */
   readonly rebalanceTimeoutMs: number
 }
+
+/** `lastEpoch` is that of a `Range`. */
+export type Offset = Position & { readonly lastEpoch?: number | undefined }
 
 export const LEAVE_EPOCH = -1
 /** The errors after which a member must join again, without its partitions. */
@@ -55,7 +58,7 @@ export function locate(
   member: Identity,
   memberEpoch: number,
   partitionIndexes: ReadonlyArray<number>
-): Effect.Effect<ReadonlyArray<Position>, ClientError> {
+): Effect.Effect<ReadonlyArray<Offset>, ClientError> {
   const { group: groupId, memberId, topic: name, topicId } = member
   const groups = [{ groupId, memberId, memberEpoch, topics: [{ name, topicId, partitionIndexes }] }]
   return client.send(OffsetFetchApi, { groups, requireStable: true }, ({ groups: [group] }) => {
@@ -65,7 +68,13 @@ export function locate(
     const codes = [group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, ...rows.map(({ errorCode }) => errorCode)]
     const code = codes.find((one) => one !== ErrorCode.NONE)
     if (code !== undefined) return errorOf(member, code, "Reading the offsets of")
-    return Effect.succeed(rows.map((row) => ({ partition: row.partitionIndex, offset: row.committedOffset })))
+    return Effect.succeed(
+      rows.map((row) => ({
+        partition: row.partitionIndex,
+        offset: row.committedOffset,
+        lastEpoch: row.committedLeaderEpoch
+      }))
+    )
   })
 }
 
@@ -73,12 +82,13 @@ export function commit(
   client: KafkaClient,
   member: Identity,
   generationIdOrMemberEpoch: number,
-  positions: ReadonlyArray<Position>
+  positions: ReadonlyArray<Offset>
 ): Effect.Effect<void, ClientError> {
   const { group: groupId, memberId, topic: name, topicId } = member
-  const partitions = positions.map(({ partition, offset }) => ({
+  const partitions = positions.map(({ partition, offset, lastEpoch = -1 }) => ({
     partitionIndex: partition,
     committedOffset: offset,
+    committedLeaderEpoch: lastEpoch,
     committedMetadata: ""
   }))
   const request = { groupId, memberId, generationIdOrMemberEpoch, topics: [{ name, topicId, partitions }] }

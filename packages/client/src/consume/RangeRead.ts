@@ -1,6 +1,8 @@
 /** Decides what a Fetch response means for a range of offsets. It is pure, and `RangeReader.ts` sends the requests. */
+
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { identity } from "effect/Function"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
 import { type Fetched, visitBatches } from "./Fetch.ts"
 
@@ -11,6 +13,8 @@ export interface Range {
   readonly partition: number
   readonly from: number
   readonly end: number
+  /** The latest leader epoch of what was read before `from`. With it, a read notices a truncation. */
+  readonly lastEpoch?: number | undefined
 }
 
 export interface RangeRead {
@@ -29,6 +33,8 @@ export interface RangeRead {
   /** Includes open transactions. It is -1 if it is unknown. */
   readonly highWatermark: number
   readonly receivedBytes: number
+  /** The leader epochs of the first and the last batch, counting those that `batches` leaves out. */
+  readonly epochs?: { readonly first: number; readonly last: number } | undefined
 }
 
 export interface BatchOptions {
@@ -44,15 +50,19 @@ export function classify(range: Range, fetched: Fetched, options: BatchOptions):
   const { topic, partition, from, end } = range
   const { isolationLevel, convert, replace } = options
   const batches: Array<Uint8Array> = []
+  let epochs: { first: number; last: number } | undefined
   const take =
-    (change = (batch: Uint8Array) => batch) =>
+    (change: BatchOptions["replace"]) =>
     (bytes: Uint8Array, pos: number): undefined => {
-      if (RecordBatch.baseOffset(bytes, pos) >= end || RecordBatch.recordsCount(bytes, pos) === 0) return
+      const epoch = RecordBatch.partitionLeaderEpoch(bytes, pos)
+      epochs ??= { first: epoch, last: epoch }
+      epochs.last = epoch
+      if (!change || RecordBatch.baseOffset(bytes, pos) >= end || RecordBatch.recordsCount(bytes, pos) === 0) return
       batches.push(change(bytes.subarray(pos, pos + RecordBatch.sizeInBytes(bytes, pos))))
     }
   const records = convert?.(fetched.records) ?? fetched.records
   const next =
-    "message" in records ? records : visitBatches({ ...fetched, records }, from, take(), replace && take(replace))
+    "message" in records ? records : visitBatches({ ...fetched, records }, from, take(identity), take(replace))
   if (typeof next !== "number") return clientError("protocol", `Fetching ${topic}-${partition}: ${next.message}`)
   assert(next > from || batches.length === 0, "a read that returns batches advances")
   const stableOffset = isolationLevel === 0 ? fetched.highWatermark : fetched.lastStableOffset
@@ -66,7 +76,8 @@ export function classify(range: Range, fetched: Fetched, options: BatchOptions):
     logStartOffset,
     stableOffset,
     highWatermark: fetched.highWatermark,
-    receivedBytes: fetched.records.length
+    receivedBytes: fetched.records.length,
+    epochs
   }
 }
 

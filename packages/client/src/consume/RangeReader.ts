@@ -26,6 +26,7 @@ import {
   type RangeRead,
   resemblesGap
 } from "./RangeRead.ts"
+import { unlessTruncated } from "./Truncation.ts"
 
 export type { Range }
 
@@ -108,7 +109,7 @@ export const readAt = Effect.fnUntraced(function* (
       ? one
       : classify(ranges[at]!, options.copy ? { ...one, records: options.copy(one.records) } : one, options)
   )
-  const results = yield* explained(connection, ranges, reads)
+  const results = yield* unlessTruncated(connection, ranges, yield* explained(connection, ranges, reads))
   return results.map((read) => (read instanceof ClientError ? read : { ...read, connection }))
 })
 

@@ -15,7 +15,7 @@ import * as Schedule from "effect/Schedule"
 import * as Tracer from "effect/Tracer"
 import type { Claim, Engine, JoinOptions } from "../api/Engine.ts"
 import { attempt, attemptNow, type RecordError, TopicError } from "./Errors.ts"
-import { PartitionFiber, type Work } from "./PartitionFiber.ts"
+import { type Handler, PartitionFiber, type Work } from "./PartitionFiber.ts"
 import { hasTracer } from "./Spans.ts"
 
 /** About 25 seconds in all. */
@@ -30,14 +30,33 @@ export const warnings: Effect.Effect<(message: string) => void> = Effect.map(
   (context) => (message) => void Effect.runForkWith(context)(Effect.logWarning(message))
 )
 
+const interruptedError = (topic: string, partition: number): Error =>
+  new Error(
+    `The handler has interrupted the fiber of ${topic}-${partition}. To give up an attempt, let the handler fail.`
+  )
+
+/** A handler that returns no Effect ends its partition at once. A failed attempt would make a dead letter of every record. */
+function checked<A, E, R>(handler: Handler<A, E, R>, onDefect: (defect: TypeError) => void): Handler<A, E, R> {
+  const handle = (input: never): ReturnType<typeof handler.handle> => {
+    const result = handler.handle(input)
+    if (Effect.isEffect(result)) return result
+    onDefect(new TypeError("The handler must return an Effect. Wrap a Promise in Effect.tryPromise."))
+    return Effect.withFiber((fiber) => Effect.andThen(Fiber.interrupt(fiber), Effect.never))
+  }
+  // It takes the same input as the handler that it wraps.
+  return { ...handler, handle } as Handler<A, E, R>
+}
+
 export const consume = Effect.fnUntraced(function* <A, E, R>(
   engine: Engine,
   options: Omit<JoinOptions, "onClaim" | "onWarning">,
   given: Pick<Work<A, E, R>, "format" | "handler" | "retry">
 ): Effect.fn.Return<never, TopicError | RecordError<E>, R> {
   const { topic, group } = options
+  const failed = Deferred.makeUnsafe<never, TopicError | RecordError<E>>()
   const work: Work<A, E, R> = {
     ...given,
+    handler: checked(given.handler, (defect) => Deferred.doneUnsafe(failed, Effect.die(defect))),
     engine,
     topic,
     group,
@@ -47,7 +66,6 @@ export const consume = Effect.fnUntraced(function* <A, E, R>(
   // Each record has its own trace, so the handlers do not inherit the caller's span.
   const fork = Effect.runForkWith(Context.omit(Tracer.ParentSpan)(yield* Effect.context<R>()) as Context.Context<R>)
   const fibers = new Set<Fiber.Fiber<unknown, unknown>>()
-  const failed = Deferred.makeUnsafe<never, TopicError | RecordError<E>>()
   const onClaim = (claim: Claim): (() => void) => {
     const annotations = { topic, partition: claim.partition, group }
     const fiber = fork(Effect.annotateLogs(new PartitionFiber(work, claim).run, annotations))
@@ -56,6 +74,7 @@ export const consume = Effect.fnUntraced(function* <A, E, R>(
       fibers.delete(fiber)
       if (exit._tag === "Failure" && !Cause.hasInterruptsOnly(exit.cause))
         Deferred.doneUnsafe(failed, Effect.failCause(exit.cause))
+      else if (!claim.isStopping) Deferred.doneUnsafe(failed, Effect.die(interruptedError(topic, claim.partition)))
       claim.release()
     })
     return () => fiber.interruptUnsafe()

@@ -26,14 +26,24 @@ const pullOf = Effect.fnUntraced(function* <A>(
   )
   let page: Page | undefined
   let at = 0
+  const reached = new Set<number>()
+  /** A time that no record had reached at the start stands for the end of the log, so earlier records can follow. */
+  const firstOf = ({ partition, records }: Page): number => {
+    const { from } = options
+    if (typeof from !== "number" || reached.has(partition)) return 0
+    const first = records.findIndex(({ timestamp }) => timestamp >= from)
+    if (first < 0) return records.length
+    reached.add(partition)
+    return first
+  }
   /** An interrupted pull leaves its page to the next. */
   let taking: Promise<Page | undefined> | undefined
   return Effect.gen(function* () {
     while (page === undefined || at >= page.records.length) {
       page = yield* attempt(() => (taking ??= scan.take()))
       taking = undefined
-      at = 0
       if (page === undefined) return yield* Cause.done()
+      at = firstOf(page)
     }
     const place = { topic, partition: page.partition, offset: page.records[at]!.offset }
     const records = yield* Effect.mapError(

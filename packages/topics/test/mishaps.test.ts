@@ -1,0 +1,111 @@
+/** Mishaps that must neither skip nor repeat a record in silence. */
+import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
+import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { Cause, Effect, Fiber, Stream } from "effect"
+import { afterAll, describe, expect, it, onTestFinished } from "vitest"
+import { Topic, type TopicRecord } from "../src/index.ts"
+import { idsOf, type Order, orders, range, recorder, setUp, until } from "./Fixture.ts"
+
+const broker = await startBroker()
+afterAll(() => broker.close())
+
+it("commits while a send of the same program waits for its response", async () => {
+  const { name, Orders, group, run, start, committed } = await setUp(broker)
+  const Slow = Topic.bytes(`${name}-slow`)
+  await run(Effect.andThen(Slow.send(null), Orders.sendAll(orders(2))))
+  const held = broker.faults.on("Produce", { topic: Slow.name }).hold()
+  onTestFinished(() => held.open())
+  const handle = () =>
+    Effect.andThen(
+      Effect.forkDetach(Slow.send(null)),
+      Effect.promise(() => until(() => held.hits))
+    )
+  start(Orders.consume(handle, { group }))
+  await expect.poll(committed).toEqual([2])
+  held.open()
+})
+
+it("starts a stream at a time that no record has reached yet", async () => {
+  const own = await startBroker()
+  onTestFinished(() => own.close())
+  const { name, Orders, all } = await setUp(own)
+  const fromMs = Date.now() + 60_000
+  const records = all(Stream.take(Orders.stream({ from: new Date(fromMs), to: "never" }), 2))
+  await until(() => own.requests.find({ api: "ListOffsets", topic: name }).length >= 3)
+  await until(() => own.requests.find({ api: "Fetch", topic: name }).length > 0)
+  for (const [id, timestamp] of [fromMs - 1, fromMs, fromMs - 1].entries())
+    await own.produce(name, { value: JSON.stringify({ id, customer: "c" }), timestamp })
+  expect(idsOf(await records)).toEqual([1, 2])
+})
+
+it.each([
+  ["returns nothing", () => undefined, /must return an Effect/],
+  ["is async", async () => {}, /must return an Effect/],
+  ["interrupts its fiber", () => Effect.withFiber(Fiber.interrupt), /has interrupted the fiber of .*-0/]
+])("stops without a dead letter if a handler %s", async (_, handle, message) => {
+  const { Orders, group, run, logs, committed } = await setUp(broker)
+  await run(Orders.sendAll(orders(2)))
+  const cause = await run(Effect.flip(Effect.sandbox(Orders.consume(handle as never, { group, deadLetter: true }))))
+  expect(Cause.pretty(cause)).toMatch(message)
+  expect(logs).toEqual([expect.stringMatching(message)])
+  expect(await committed()).toEqual([0])
+})
+
+describe("a new leader epoch", () => {
+  /** Offsets 0 and 1 have the first epoch, and 2 to 6 a later one. */
+  async function twoEpochs() {
+    const own = await startBroker()
+    onTestFinished(() => own.close())
+    const test = await setUp(own)
+    const { name, Orders, group: groupId, run, start, committed, withClient } = test
+    const { records, handle } = recorder<TopicRecord<Order>>()
+    const consumer = Orders.consume(handle, { group: groupId })
+    const stored = () =>
+      withClient((client) =>
+        client.send(
+          OffsetFetchApi,
+          { groups: [{ groupId, topics: null }] },
+          ({ groups }) => groups[0]!.topics[0]!.partitions[0]!
+        )
+      )
+    await run(Orders.sendAll(orders(2)))
+    const running = start(consumer)
+    await expect.poll(committed).toEqual([2])
+    const { committedLeaderEpoch } = await stored()
+    await own.restart()
+    await run(Orders.sendAll(orders(5, 2)))
+    await expect.poll(committed).toEqual([7])
+    await running.stop()
+    const commit = (committedOffset: number) =>
+      withClient((client) =>
+        Effect.flatMap(client.placement(name), ({ topicId }) => {
+          const partitions = [{ partitionIndex: 0, committedOffset, committedLeaderEpoch }]
+          return client.send(OffsetCommitApi, { groupId, topics: [{ name, topicId, partitions }] })
+        })
+      )
+    return { ...test, own, records, consumer, stored, commit, firstEpoch: committedLeaderEpoch }
+  }
+
+  it("is checked once by a running consumer, and committed", async () => {
+    const { own, records, stored, firstEpoch } = await twoEpochs()
+    expect(idsOf(records)).toEqual(range(7))
+    expect(firstEpoch).toBeGreaterThanOrEqual(0)
+    expect((await stored()).committedLeaderEpoch).toBeGreaterThan(firstEpoch)
+    expect(own.requests.find({ api: "OffsetForLeaderEpoch" })).toHaveLength(1)
+  })
+
+  it("fails a group that had read further in the old one, until it is reset", async () => {
+    const { name, group, records, consumer, commit, failure, start, committed, withClient } = await twoEpochs()
+    records.length = 0
+    await commit(5)
+    for (const _ of range(2))
+      expect((await failure(consumer)).message).toMatch(/truncated.* --topic \S+:0 --to-offset 2 --execute/)
+    expect(records).toEqual([])
+    await withClient((client) => setGroupOffsets(client, group, [{ topic: name, partition: 0, offset: 2 }]))
+    start(consumer)
+    await expect.poll(committed).toEqual([7])
+    expect(idsOf(records)).toEqual(range(5, 2))
+  })
+})
