@@ -67,9 +67,9 @@ export class PartitionClaim implements Claim {
   open(start: Exit.Exit<number, ClientError>): void {
     if (this.isStopping || this.#isReleased) return
     if (start._tag === "Failure") return void Deferred.doneUnsafe(this.#opened, Effect.failCause(start.cause))
-    const { topic, topicId, reader } = this.#parts
+    const { topic, topicId, reader, member } = this.#parts
     this.#range = { topic, topicId, partition: this.partition, from: start.value, end: Number.POSITIVE_INFINITY }
-    this.#feed = reader.open(this.#range)
+    this.#feed = reader.open({ ...this.#range, lastEpoch: member.lastEpochs.get(this.partition) })
     this.finish(start.value)
     Deferred.doneUnsafe(this.#opened, Effect.succeed(this.#feed))
   }
@@ -121,6 +121,7 @@ export class PartitionClaim implements Claim {
     if (read === undefined) return undefined
     const range = this.#range!
     this.#range = { ...range, from: read.nextOffset }
+    if (read.epochs !== undefined) this.#parts.member.lastEpochs.set(this.partition, read.epochs.last)
     return { read, pages: pagesOf(range, read, this.#advice), isOver: false }
   }
 
