@@ -83,15 +83,6 @@ it("loses, reorders and repeats nothing through scaling, leader changes, silence
   expect(logs.filter((line) => !/Still waiting|keeps trying/.test(line))).toEqual([])
 }, 240_000)
 
-it("asks another broker for a producer id if one is silent", async () => {
-  const cluster = await closedLast(startCluster({ waitTimeout: "60 seconds" }))
-  const { Orders, run } = await setUp(cluster)
-  const held = cluster.faults.on("InitProducerId").times(1).hold()
-  expect(await run(Orders.send(orders(1)[0]!))).toMatchObject({ offset: 0 })
-  expect(held.hits).toBe(1)
-  held.open()
-})
-
 it("interrupts the handler of an evicted member, joins again, and repeats only that record", async () => {
   const broker = await closedLast(startBroker())
   const { Orders, group, run, start, committed, logs } = await setUp(broker)

@@ -2,7 +2,7 @@
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { Cause, Effect, Fiber, Stream } from "effect"
 import { afterAll, describe, expect, it, onTestFinished } from "vitest"
 import { Topic, type TopicRecord } from "../src/index.ts"
@@ -28,15 +28,12 @@ it("commits while a send of the same program waits for its response", async () =
 })
 
 it("starts a stream at a time that no record has reached yet", async () => {
-  const own = await startBroker()
-  onTestFinished(() => own.close())
-  const { name, Orders, all } = await setUp(own)
+  const { name, Orders, all } = await setUp(broker)
   const fromMs = Date.now() + 60_000
   const records = all(Stream.take(Orders.stream({ from: new Date(fromMs), to: "never" }), 2))
-  await until(() => own.requests.find({ api: "ListOffsets", topic: name }).length >= 3)
-  await until(() => own.requests.find({ api: "Fetch", topic: name }).length > 0)
+  await broker.waitForRequest({ api: "Fetch", topic: name })
   for (const [id, timestamp] of [fromMs - 1, fromMs, fromMs - 1].entries())
-    await own.produce(name, { value: JSON.stringify({ id, customer: "c" }), timestamp })
+    await broker.produce(name, { value: JSON.stringify({ id, customer: "c" }), timestamp })
   expect(idsOf(await records)).toEqual([1, 2])
 })
 
@@ -56,7 +53,7 @@ it.each([
 describe("a new leader epoch", () => {
   /** Offsets 0 and 1 have the first epoch, and 2 to 6 a later one. */
   async function twoEpochs() {
-    const own = await startBroker()
+    const own = await startCluster({ waitTimeout: "60 seconds" })
     onTestFinished(() => own.close())
     const test = await setUp(own)
     const { name, Orders, group: groupId, run, start, committed, withClient } = test
@@ -74,7 +71,7 @@ describe("a new leader epoch", () => {
     const running = start(consumer)
     await expect.poll(committed).toEqual([2])
     const { committedLeaderEpoch } = await stored()
-    await own.restart()
+    await own.moveLeader(name, 0)
     await run(Orders.sendAll(orders(5, 2)))
     await expect.poll(committed).toEqual([7])
     await running.stop()
@@ -93,7 +90,7 @@ describe("a new leader epoch", () => {
     expect(idsOf(records)).toEqual(range(7))
     expect(firstEpoch).toBeGreaterThanOrEqual(0)
     expect((await stored()).committedLeaderEpoch).toBeGreaterThan(firstEpoch)
-    expect(own.requests.find({ api: "OffsetForLeaderEpoch" })).toHaveLength(1)
+    expect(await own.requests({ api: "OffsetForLeaderEpoch" })).toHaveLength(1)
   })
 
   it("fails a group that had read further in the old one, until it is reset", async () => {

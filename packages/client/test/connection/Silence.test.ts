@@ -222,12 +222,24 @@ describe("a call that any broker can serve", () => {
       Effect.fnUntraced(function* (client) {
         yield* client.metadata([])
         world.delaysMs.set(1, 9_000)
-        yield* client.send(InitProducerIdApi, { transactionalId: null })
+        yield* client.send(JoinGroupApi, { groupId: "g" }, undefined, { to: toAny() })
         // This call is slow only because of a call inside it.
         yield* client.at(toAny(), () => client.send(JoinGroupApi, { groupId: "g" }))
       })
     )
-    expect([nodesOf(played, InitProducerIdApi), nodesOf(played, JoinGroupApi)]).toEqual([[1], [1]])
+    expect(nodesOf(played, JoinGroupApi)).toEqual([1, 1])
+  })
+
+  it("goes to a second broker if it asks for a producer id, because a spare one is harmless", () => {
+    const world = new ThreeBrokers()
+    const played = world.play(
+      Effect.fnUntraced(function* (client) {
+        yield* client.metadata([])
+        world.delaysMs.set(1, 9_000)
+        yield* client.send(InitProducerIdApi, { transactionalId: null })
+      })
+    )
+    expect(nodesOf(played, InitProducerIdApi)).toEqual([1, 2])
   })
 
   it("sends its change only once if it has gone to a second broker while it was reading", () => {

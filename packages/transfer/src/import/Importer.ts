@@ -18,7 +18,7 @@ import { IMPORT_BATCHES_MAX } from "@chronik-effect/core/record/Import.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { onCluster, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import { Effect } from "effect"
-import { atLeader } from "../../../../test/support/OnePartition.ts"
+import { atEveryLeader } from "@chronik-effect/client/connection/Leaders.ts"
 
 const REQUEST_BYTES = 1024 * 1024
 const FILLER_OFFSETS_MAX = 2 ** 31 - 1
@@ -88,9 +88,17 @@ export const requestImport = Effect.fnUntraced(function* (
   return yield* error.with({ retriable: error.retriable || isOvertaken })
 })
 
+/** Each partition is imported at its own pace. `MergedRequests.ts` joins the requests of concurrent imports. */
+const atTarget = (
+  client: KafkaClient,
+  target: ImportTarget,
+  attempt: (connection: Connection) => Effect.Effect<number, ClientError>
+): Effect.Effect<number, ClientError> =>
+  Effect.map(atEveryLeader(client, [target], { call: (at) => Effect.map(attempt(at), (end) => [end]) }), ([end]) => end!)
+
 /** Returns the offset at which an import continues. */
 export const importedEnd = (client: KafkaClient, target: ImportTarget): Effect.Effect<number, ClientError> =>
-  atLeader(client, target.topic, target.partition, (at) => requestImport(at, target, [], client.timeoutMs))
+  atTarget(client, target, (at) => requestImport(at, target, [], client.timeoutMs))
 
 /** Returns the batches of one request that continues at `offset`, with a filler for each gap. */
 const nextRequest = (
@@ -134,7 +142,7 @@ export const importBatches = Effect.fnUntraced(function* (
     end = undefined
     return yield* requestImport(connection, target, nextRequest(batches, from, endOffset), client.timeoutMs)
   })
-  while (end < endOffset) end = yield* atLeader(client, topic, partition, attempt)
+  while (end < endOffset) end = yield* atTarget(client, target, attempt)
   return end
 })
 
