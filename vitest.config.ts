@@ -13,7 +13,7 @@ import ClosingLine from "./test/support/closingLine.ts"
 const UNIT = [
   "packages/{core,schemas}/test/**/*.test.ts",
   "packages/client/test/{health,jobs,letters,produce,share}/*.test.ts",
-  "packages/client/test/consume/{GroupLagTimes,Membership}.test.ts",
+  "packages/client/test/consume/{GroupLagTimes,Reader,Membership}.test.ts",
   "packages/client/test/admin/{AskingFirst,ConfigPreview,GroupPositions,GroupReader,GroupStates,LogOffsets,MemberAdmin,MergedRequests,Permitted,Visibility}.test.ts",
   "packages/client/test/connection/{FrameAssembler,Rehearsal,Silence,retrying}.test.ts",
   "packages/plans/test/{engine/*,kinds/{CopiedOffsets,LossEffects,Losses,ReleasedRecords,SchemaAccess,restores}}.test.ts",

@@ -5,6 +5,7 @@ import { tellsPermissions } from "@chronik-effect/client/admin/QuietCalls.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { atEveryLeader } from "@chronik-effect/client/connection/Leaders.ts"
 import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import { concatBytes, EMPTY_BYTES, writeInt16, writeInt32, writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
@@ -18,7 +19,6 @@ import { IMPORT_BATCHES_MAX } from "@chronik-effect/core/record/Import.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { onCluster, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import { Effect } from "effect"
-import { atEveryLeader } from "@chronik-effect/client/connection/Leaders.ts"
 
 const REQUEST_BYTES = 1024 * 1024
 const FILLER_OFFSETS_MAX = 2 ** 31 - 1
@@ -94,7 +94,10 @@ const atTarget = (
   target: ImportTarget,
   attempt: (connection: Connection) => Effect.Effect<number, ClientError>
 ): Effect.Effect<number, ClientError> =>
-  Effect.map(atEveryLeader(client, [target], { call: (at) => Effect.map(attempt(at), (end) => [end]) }), ([end]) => end!)
+  Effect.map(
+    atEveryLeader(client, [target], { call: (at) => Effect.map(attempt(at), (end) => [end]) }),
+    ([end]) => end!
+  )
 
 /** Returns the offset at which an import continues. */
 export const importedEnd = (client: KafkaClient, target: ImportTarget): Effect.Effect<number, ClientError> =>
