@@ -3,10 +3,10 @@ import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
-import { Cause, Effect, Fiber, Stream } from "effect"
+import { Cause, Effect, Fiber, Schedule, Stream } from "effect"
 import { afterAll, describe, expect, it, onTestFinished } from "vitest"
 import { Topic, type TopicRecord } from "../src/index.ts"
-import { idsOf, type Order, orders, range, recorder, setUp, until } from "./Fixture.ts"
+import { idsOf, makeGate, type Order, orders, range, recorder, setUp, until } from "./Fixture.ts"
 
 const broker = await startBroker()
 afterAll(() => broker.close())
@@ -40,6 +40,8 @@ it("starts a stream at a time that no record has reached yet", async () => {
 it.each([
   ["returns nothing", () => undefined, /must return an Effect/],
   ["is async", async () => {}, /must return an Effect/],
+  ["forgets to run an Effect", () => Effect.succeed(Effect.sync(() => {})), /-0@0 was not handled.* missing yield/],
+  ["does not await a Promise", () => Effect.try(async () => {}), /-0@0 was not handled.* missing yield/],
   ["interrupts its fiber", () => Effect.withFiber(Fiber.interrupt), /has interrupted the fiber of .*-0/]
 ])("stops without a dead letter if a handler %s", async (_, handle, message) => {
   const { Orders, group, run, logs, committed } = await setUp(broker)
@@ -48,6 +50,37 @@ it.each([
   expect(Cause.pretty(cause)).toMatch(message)
   expect(logs).toEqual([expect.stringMatching(message)])
   expect(await committed()).toEqual([0])
+})
+
+it("takes an Exit, a Fiber, an Option or a Result as a handler's result", async () => {
+  const { Orders, group, run, start, committed } = await setUp(broker)
+  await run(Orders.sendAll(orders(4)))
+  const wrappers = [Effect.exit, Effect.forkChild, Effect.option, Effect.result] as Array<
+    (e: Effect.Effect<void>) => Effect.Effect<unknown>
+  >
+  start(Orders.consume(({ offset }) => wrappers[offset]!(Effect.void), { group }))
+  await expect.poll(committed).toEqual([4])
+})
+
+it("logs the cause of a rejected Promise, the size of a failed batch, and how to go on", async () => {
+  const { name, Orders, group, run, failure, logs } = await setUp(broker)
+  await run(Orders.sendAll(orders(3)))
+  const handle = () => Effect.tryPromise(() => Promise.reject(new Error("The database is down")))
+  await failure(Orders.consumeBatches(handle, { group, retry: Schedule.recurs(0) }))
+  expect(logs.at(-1)).toContain(`The batch of 3 records from ${name}-0@0`)
+  expect(logs.at(-1)).toMatch(/The database is down\n.* set deadLetter/)
+})
+
+it("says for which handler a stop waits", async () => {
+  const { name, Orders, group, run, start, logs } = await setUp(broker)
+  await run(Orders.sendAll(orders(1)))
+  const [gate, { records, handle }] = [makeGate(), recorder()]
+  const consumer = start(Orders.consume((record) => Effect.andThen(handle(record), gate.await), { group }))
+  await until(() => records.length)
+  const stopped = consumer.stop()
+  await expect.poll(() => logs).toEqual([expect.stringContaining(`A stop waits for the handler of ${name}-0`)])
+  gate.openUnsafe()
+  await stopped
 })
 
 describe("a new leader epoch", () => {

@@ -34,7 +34,10 @@ export const ensureTopic = Effect.fnUntraced(function* (
           return brokerError(code, `Topic ${name}`, advice)
         }
         if (code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return brokerError(code, `Topic ${name}`)
-        const error = brokerError(code, `Topic ${name}`, "it was not created automatically. Create the topic first.")
+        const why = create
+          ? "it was not created automatically. Create the topic first."
+          : "check its name, or create it first."
+        const error = brokerError(code, `Topic ${name}`, why)
         return ++tries < UNKNOWN_TOPIC_TRIES ? error : notRetriable(error)
       })
     )

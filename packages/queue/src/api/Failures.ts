@@ -135,7 +135,8 @@ function inOneHeader(all: ReadonlyArray<string>, separator: string): string {
   return texts.map((text) => text.slice(0, share)).join(separator)
 }
 
-function reasonsOf(thrown: unknown): string {
+/** Includes the chain of causes. */
+export function reasonsOf(thrown: unknown): string {
   // A validator's message already has the list of issues that is its cause.
   const chain = chainOf(thrown).filter((one, at) => at === 0 || !Array.isArray(one))
   return [...new Set(chain.map((one, at) => reasonOf(one, depthAt(at))))].join(": ")

@@ -13,9 +13,9 @@ import {
 import { type Doing, taskAdvice } from "@chronik-effect/client/jobs/TaskAdvice.ts"
 import type { Delivery, ShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
+import { isUnstarted } from "@chronik-effect/platform/runtime/Unstarted.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
-import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import type { InContext } from "../api/Contexts.ts"
 import { CONTROL, HOOK_MS_MAX, TIMED_OUT } from "../api/Control.ts"
@@ -83,12 +83,6 @@ function unpack(topic: string, delivery: Delivery): { content: Content; origin: 
 
 const UNSTARTED =
   "The handler returned an Effect or a generator, which nothing has run. Use an async function, or the Effect API of the queue."
-
-const GENERATORS = ["Generator", "AsyncGenerator"]
-
-/** Such a result only describes the work. */
-const isUnstarted = (result: unknown): boolean =>
-  (Effect.isEffect(result) && !Exit.isExit(result)) || GENERATORS.includes(Object(result)[Symbol.toStringTag])
 
 export class Runner<T> {
   readonly #handler: Handler<T>

@@ -45,7 +45,7 @@ export interface TypedTopic<A, Options, E> {
   readonly name: string
   /** Writes a record as the definition's `send` would, but faults do not strike it, and it is not logged. */
   readonly send: (value: A, options?: Options) => Effect.Effect<SeededRecord, KitError | E>
-  readonly sendAll: (values: Iterable<A>) => Effect.Effect<Array<SeededRecord>, KitError | E>
+  readonly sendAll: (values: Iterable<A>, options?: Options) => Effect.Effect<Array<SeededRecord>, KitError | E>
   /** Returns the stored records, ordered by partition and then by offset. Fails if the topic does not exist. */
   readonly records: (options?: TypedRecordsOptions<A>) => Effect.Effect<Array<TypedRecord<A>>, KitError>
   /** Waits until the topic exists and has at least `count` records (default: 1), and returns all of them. */
@@ -101,7 +101,7 @@ function typedTopic<A, Options, E>(kit: Kit, definition: TopicDefinition<A, Opti
 
   return effectful<TypedTopic<A, Options, E>>(view, {
     send: (value, options) => Effect.map(write([value], options), ([sent]) => sent!),
-    sendAll: (values) => write(values),
+    sendAll: write,
     records: (options = {}) => decodeAll(plain.records({ ...options, ...selecting(options) })),
     waitForRecords: (count = 1, options = {}) =>
       decodeAll(plain.waitForRecords(count, { ...options, ...selecting(options) }))

@@ -16,6 +16,9 @@ import { run } from "./Problems.ts"
 import type { SpareBuffers } from "./SpareBuffers.ts"
 import type { WorkBudget } from "./WorkBudget.ts"
 
+/** How long a stop waits for a handler before it says so. */
+const SILENT_STOP_MS = 5_000
+
 export interface ClaimParts extends Pick<JoinOptions, "topic" | "group" | "onClaim" | "onWarning"> {
   readonly topicId: string
   readonly member: Member
@@ -85,7 +88,13 @@ export class PartitionClaim implements Claim {
       )
       this.abort()
     })
+    const notify = Effect.sync(() =>
+      onWarning(
+        `A stop waits for the handler of ${topic}-${this.partition} in group ${group}, for up to ${timeoutMs} ms.`
+      )
+    )
     this.#timers.push(Effect.runFork(Effect.delay(expire, Math.max(1, timeoutMs))))
+    if (timeoutMs > SILENT_STOP_MS) this.#timers.push(Effect.runFork(Effect.delay(notify, SILENT_STOP_MS)))
     this.#beginStop()
   }
 

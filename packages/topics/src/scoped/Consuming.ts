@@ -2,6 +2,7 @@
  * `consume`: supervises one fiber per partition. If one of them fails, or the effect is interrupted, all stop gracefully:
  * running handlers end, their offsets are committed, and the consumer leaves its group.
  */
+
 import { reasonOf } from "@chronik-effect/queue/api/Failures.ts"
 import { TEST_STOP_MS } from "@chronik-effect/queue/scoped/WorkerFibers.ts"
 import * as Cause from "effect/Cause"
@@ -14,8 +15,9 @@ import * as Fiber from "effect/Fiber"
 import * as Schedule from "effect/Schedule"
 import * as Tracer from "effect/Tracer"
 import type { Claim, Engine, JoinOptions } from "../api/Engine.ts"
-import { attempt, attemptNow, type RecordError, TopicError } from "./Errors.ts"
-import { type Handler, PartitionFiber, type Work } from "./PartitionFiber.ts"
+import { attempt, attemptNow, RecordError, TopicError } from "./Errors.ts"
+import { checked } from "./HandlerChecks.ts"
+import { PartitionFiber, type Work } from "./PartitionFiber.ts"
 import { hasTracer } from "./Spans.ts"
 
 /** About 25 seconds in all. */
@@ -30,22 +32,15 @@ export const warnings: Effect.Effect<(message: string) => void> = Effect.map(
   (context) => (message) => void Effect.runForkWith(context)(Effect.logWarning(message))
 )
 
+const adviceFor = (error: unknown): string =>
+  error instanceof RecordError
+    ? "\nThe group's next consumer gets this record again. To go on past it, set deadLetter."
+    : ""
+
 const interruptedError = (topic: string, partition: number): Error =>
   new Error(
     `The handler has interrupted the fiber of ${topic}-${partition}. To give up an attempt, let the handler fail.`
   )
-
-/** A handler that returns no Effect ends its partition at once. A failed attempt would make a dead letter of every record. */
-function checked<A, E, R>(handler: Handler<A, E, R>, onDefect: (defect: TypeError) => void): Handler<A, E, R> {
-  const handle = (input: never): ReturnType<typeof handler.handle> => {
-    const result = handler.handle(input)
-    if (Effect.isEffect(result)) return result
-    onDefect(new TypeError("The handler must return an Effect. Wrap a Promise in Effect.tryPromise."))
-    return Effect.withFiber((fiber) => Effect.andThen(Fiber.interrupt(fiber), Effect.never))
-  }
-  // It takes the same input as the handler that it wraps.
-  return { ...handler, handle } as Handler<A, E, R>
-}
 
 export const consume = Effect.fnUntraced(function* <A, E, R>(
   engine: Engine,
@@ -89,7 +84,7 @@ export const consume = Effect.fnUntraced(function* <A, E, R>(
   const logFailure = (error: unknown) =>
     error === closed
       ? Effect.void
-      : Effect.logError(`The consumer of ${topic} in group ${group} stops. ${reasonOf(error)}`)
+      : Effect.logError(`The consumer of ${topic} in group ${group} stops. ${reasonOf(error)}${adviceFor(error)}`)
   return yield* Effect.acquireUseRelease(
     attemptNow(() => engine.join({ ...options, onClaim, onWarning })),
     ({ ended }) =>

@@ -1,6 +1,6 @@
 /** The library's errors, as errors of the caller's `effect`, which a generator can yield. */
 import { yieldableError } from "@chronik-effect/platform/runtime/YieldableError.ts"
-import { reasonOf } from "@chronik-effect/queue/api/Failures.ts"
+import { reasonsOf } from "@chronik-effect/queue/api/Failures.ts"
 import { QueueError } from "@chronik-effect/queue/api/QueueError.ts"
 import { recognizeByTag } from "@chronik-effect/queue/api/Tags.ts"
 import * as Cause from "effect/Cause"
@@ -42,9 +42,15 @@ export class RecordError<out E = never> extends yieldableError("RecordError") {
   /** All failures and defects of the last attempt. `cause` is only the first of them. */
   readonly recordCause: Cause.Cause<E | Schema.SchemaError>
 
-  constructor({ topic, partition, offset }: Sent, attempts: number, recordCause: Cause.Cause<E | Schema.SchemaError>) {
+  constructor(
+    { topic, partition, offset }: Sent,
+    attempts: number,
+    recordCause: Cause.Cause<E | Schema.SchemaError>,
+    count = 1
+  ) {
     const cause = Cause.squash(recordCause)
-    super(`Record ${topic}-${partition}@${offset} (attempt ${attempts}) failed: ${reasonOf(cause)}`, { cause })
+    const what = count === 1 ? "Record" : `The batch of ${count} records from`
+    super(`${what} ${topic}-${partition}@${offset} (attempt ${attempts}) failed: ${reasonsOf(cause)}`, { cause })
     this.topic = topic
     this.partition = partition
     this.offset = offset

@@ -166,7 +166,7 @@ export class PartitionFiber<A, E, R> {
       const place = { topic, partition, offset: records[this.#at]!.offset }
       const stopping = Deferred.await(this.#stopping)
       const step = yield* Schedule.toStepWithSleep(retry)
-      let error = new RecordError<E>(place, 1, first)
+      let error = new RecordError<E>(place, 1, first, this.#count)
       for (;;) {
         yield* Effect.logWarning(error.message)
         const isDue = Pull.catchDone(Effect.as(step(error), true), () => Effect.succeed(false))
@@ -177,7 +177,7 @@ export class PartitionFiber<A, E, R> {
           this.#finish()
           return true
         }
-        error = new RecordError<E>(place, error.attempts + 1, exit.cause)
+        error = new RecordError<E>(place, error.attempts + 1, exit.cause, this.#count)
       }
       if (deadLetterTopic === undefined) return yield* error
       return yield* this.#count === 1 ? this.#bury(deadLetterTopic, error) : this.#oneByOne()
