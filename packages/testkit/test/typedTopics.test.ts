@@ -27,6 +27,15 @@ it.effect("seeds the records that the definition would send, in the same partiti
   }).pipe(provided)
 )
 
+it.effect("seeds several records with a key and headers", () =>
+  Effect.gen(function* () {
+    const orders = (yield* TestBroker).topic(Orders)
+    const options = { key: "vip", headers: { source: "web" } }
+    yield* orders.sendAll([orderOf("alice"), orderOf("bob")], options)
+    expect(yield* orders.records()).toMatchObject([options, options])
+  }).pipe(provided)
+)
+
 it.effect("reads and selects typed values", () =>
   Effect.gen(function* () {
     const orders = (yield* TestBroker).topic(Orders)

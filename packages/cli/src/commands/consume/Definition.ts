@@ -7,6 +7,7 @@ export const consume: Command = {
   doc: "Print the records of a topic",
   notes: [
     "By default, the command prints one value per line and exits at the end of the topic. If an open transaction hides later records, it says so on stderr.",
+    "With --group, a record is done once it is printed, even if a program such as head never reads it. Use --count instead.",
     "If there is a schema registry, keys and values that name a schema are printed as JSON.",
     "To find one record, search the output, or use the search on the topic's page in the web console. A group has passed the record if \"group describe\" shows a COMMITTED offset greater than the record's."
   ],
