@@ -34,6 +34,8 @@ import { type Definition, encodeAll, sendAll } from "./scoped/Sending.ts"
 import { streamOf } from "./scoped/Streaming.ts"
 import type { BatchOptions, ConsumeOptions, StreamOptions, TopicsConfig, TopicsOptions } from "./scoped/Types.ts"
 
+export type { KnownMechanism, OAuthOptions, SaslOptions, TlsSettings } from "@chronik-effect/queue/api/Types.ts"
+export type { JobQueueConfig, JobQueueOptions } from "@chronik-effect/queue/scoped/Types.ts"
 export type { EncodedRecord, SendOptions, Sent, TopicErrorCode, TopicOptions, TopicRecord } from "./api/Types.ts"
 export { RecordError, TopicError } from "./scoped/Errors.ts"
 export type {

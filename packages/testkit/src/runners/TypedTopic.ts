@@ -10,7 +10,7 @@ import type { PartitionOffsets, RecordsOptions, RecordToProduce, Topic, TopicRec
 import { type Effectful, effectful, KitCallFailed, type KitError } from "./Effectful.ts"
 import { isDefinition, type Time } from "./EffectOptions.ts"
 
-interface Encoded {
+export interface EncodedRecord {
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
   readonly headers: ReadonlyArray<{ readonly key: string; readonly value: Uint8Array | null }>
@@ -19,7 +19,7 @@ interface Encoded {
 /** What the kit needs of a `Topic`. `Options` are those of its `send`, and `E` is the error of an invalid value. */
 export interface TopicDefinition<A, Options, E> {
   readonly name: string
-  readonly encode: (value: A, options?: Options) => Effect.Effect<Encoded, E>
+  readonly encode: (value: A, options?: Options) => Effect.Effect<EncodedRecord, E>
   readonly decode: (value: Uint8Array | null) => Effect.Effect<A, { readonly message: string }>
 }
 
@@ -63,7 +63,7 @@ export interface TopicView {
   <A, Options, E>(definition: TopicDefinition<A, Options, E>): TypedTopic<A, Options, E>
 }
 
-function toProduce({ key, value, headers }: Encoded): RecordToProduce {
+function toProduce({ key, value, headers }: EncodedRecord): RecordToProduce {
   const byName = [...Map.groupBy(headers, (header) => header.key)]
   return { key, value, headers: Object.fromEntries(byName.map(([name, all]) => [name, all.map((one) => one.value)])) }
 }

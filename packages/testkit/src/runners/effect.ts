@@ -46,7 +46,15 @@ import { type TopicView, topicViewOf } from "./TypedTopic.ts"
 
 export { type Effectful, KitCallFailed, type KitError, WaitTimedOut } from "./Effectful.ts"
 export type { Time } from "./EffectOptions.ts"
-export type { TypedRecord, TypedTopic } from "./TypedTopic.ts"
+export type {
+  EncodedRecord,
+  SeededRecord,
+  TopicDefinition,
+  TopicView,
+  TypedRecord,
+  TypedRecordsOptions,
+  TypedTopic
+} from "./TypedTopic.ts"
 
 /** A scope closes the broker, so these members are left out. */
 type Lifetime = "close" | "failed" | typeof Symbol.asyncDispose
