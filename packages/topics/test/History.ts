@@ -28,11 +28,11 @@ export const LOST = /has lost its partitions/
 /** They cover all partitions. */
 const KEYS = Array.from({ length: 24 }, (_, at) => `key-${at}`)
 
-/** Sends three records per key, again and again, until `isStopped`. */
+/** Sends three records per key, again and again, until `isStopped`. It waits while it `isAhead` of the consumers. */
 export function keepSending(
   topic: Topic<Entry>,
   note: Note,
-  { pauseMs, isStopped }: { pauseMs: number; isStopped: () => boolean }
+  { pauseMs, isStopped, isAhead }: { pauseMs: number; isStopped: () => boolean; isAhead?: () => boolean }
 ): Effect.Effect<void, never, Topics> {
   const sendKey = Effect.fnUntraced(function* (key: string) {
     for (let number = 0; !isStopped(); number += 3) {
@@ -42,7 +42,8 @@ export function keepSending(
       else
         for (const [at, { partition, offset }] of result.success.entries())
           note({ type: "sent", partition, offset, value: values[at]! })
-      yield* Effect.sleep(pauseMs)
+      do yield* Effect.sleep(pauseMs)
+      while (isAhead?.() && !isStopped())
     }
   })
   return Effect.forEach(KEYS, sendKey, { concurrency: "unbounded", discard: true })

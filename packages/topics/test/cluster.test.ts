@@ -63,7 +63,10 @@ it("loses, reorders and repeats nothing through scaling, leader changes, silence
     // The protocol fences a member that misses two responses in a row while its assignment changes.
     () => loseResponses("ConsumerGroupHeartbeat", 1)
   ]
-  const sending = run(keepSending(Entries, note, { pauseMs: 400, isStopped: () => isStopped }))
+  const count = (type: Event["type"]) => events.filter((event) => event.type === type).length
+  // On a busy host, the handlers are slower than the senders.
+  const isAhead = () => count("sent") - count("handled") > 300
+  const sending = run(keepSending(Entries, note, { pauseMs: 400, isStopped: () => isStopped, isAhead }))
   onTestFinished(() => {
     isStopped = true
     return sending
