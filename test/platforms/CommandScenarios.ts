@@ -4,7 +4,7 @@ import { createHash } from "node:crypto"
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
 import { CompressionTypes } from "kafkajs"
-import { freePort, isFree, takePort } from "../support/Ports.ts"
+import { freePort, freePorts, isFree } from "../support/Ports.ts"
 import { eventually } from "../support/Until.ts"
 import { http, kafkaAt, send } from "./Clients.ts"
 import { IS_WINDOWS, inProject, LAUNCHER, Program, run, start } from "./Programs.ts"
@@ -98,9 +98,9 @@ export async function runCommand(): Promise<void> {
 
 /** Returns the Kafka ports of three nodes whose peer and admin ports are free too. */
 async function clusterPorts(): Promise<ReadonlyArray<number>> {
-  const first = await freePort()
-  const ports = [0, 1_000, 2_000].flatMap((offset) => [0, 1, 2].map((node) => first + offset + node))
-  return (await Promise.all(ports.slice(1).map(takePort))).includes(false) ? clusterPorts() : ports.slice(0, 3)
+  const nodes = [0, 1, 2]
+  const first = await freePorts([0, 1_000, 2_000].flatMap((offset) => nodes.map((node) => offset + node)))
+  return nodes.map((node) => first + node)
 }
 
 export async function clusterDev(): Promise<void> {
