@@ -9,17 +9,23 @@ import type { Range } from "../jobs/Pages.ts"
 
 const HELD_BYTES = 4 * 1024 * 1024
 
-/** Returns a page for each of the first ranges, and at least one. No range may be empty. */
+/**
+ * Returns a page for each of the first ranges, and at least one. No range may be empty. A page takes further fetches
+ * until it has `bytesMin`.
+ */
 export const firstPages = Effect.fnUntraced(function* (
   client: KafkaClient,
-  ranges: ReadonlyArray<Required<Range>>
+  ranges: ReadonlyArray<Required<Range>>,
+  bytesMin = 0
 ): Effect.fn.Return<ReadonlyArray<Page>, ClientError> {
   const pages: Array<Page> = []
-  const keep = (page: Page): "done" => {
-    pages.push(page)
-    return "done"
+  const keep = ({ records, bytes, end }: Page, { at }: { readonly at: number }): "more" | "done" => {
+    const before = pages[at] ?? { records: [], bytes: 0 }
+    pages[at] = { records: [...before.records, ...records], bytes: before.bytes + bytes, end }
+    return pages[at].bytes < bytesMin ? "more" : "done"
   }
-  yield* visitPages(client, ranges, keep, HELD_BYTES)
+  const numbered = ranges.map((range, at) => ({ ...range, at }))
+  yield* visitPages(client, numbered, keep, HELD_BYTES)
   return pages
 })
 

@@ -17,6 +17,8 @@ import { fingerprintOf } from "./Marks.ts"
 import type { Entry, Part, Round } from "./RedriveMachine.ts"
 
 const ROUND_BYTES = 4 * 1024 * 1024
+/** A round costs about fifteen round trips, so it takes several fetches of a long range. */
+const RANGE_BYTES = 1024 * 1024
 /** Ranges share a round up to these limits. A longer range fills its own. */
 const SHARED_OFFSETS_MAX = 4_096
 const SHARED_RANGES_MAX = 128
@@ -85,7 +87,7 @@ export class RoundReader {
   /** Reads the first letters of the first ranges. */
   read(ranges: ReadonlyArray<Required<Range>>): Effect.Effect<Round<Copy>, ClientError> {
     return Effect.gen({ self: this }, function* () {
-      const pages = yield* firstPages(this.#client, sharing(ranges))
+      const pages = yield* firstPages(this.#client, sharing(ranges), RANGE_BYTES)
       const letters = pages.map(({ records }) =>
         records.flatMap((record) => {
           const letter = letterOf(this.#group, record)
