@@ -249,7 +249,7 @@ describe("restore", () => {
       await archive.add(
         [...names.map((name) => topicOf(name)), topicOf("wide", { partitions: size })],
         names.flatMap((topicId, partition) => [
-          { topicId, batches: [batchAt([0])] },
+          { topicId, batches: [batchAt([0, 1])], startOffset: 1 },
           { topicId: "wide", partition, batches: [batchAt([0])] }
         ])
       )

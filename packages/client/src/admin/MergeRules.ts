@@ -9,6 +9,7 @@ import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOf
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteTopicsApi, type DeleteTopicsRequest } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
+import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
@@ -115,6 +116,11 @@ export const MERGE_RULES: ReadonlyMap<number, MergeRule> = new Map([
   byName(MetadataApi, ["topics", ({ name }) => (name ? { name } : undefined)], ["topics", ({ name }) => name]),
   byName(
     ListOffsetsApi,
+    ["topics", ({ name = "", partitions }) => ({ name, partitions: partitions?.length })],
+    ["topics", ({ name }) => name]
+  ),
+  byName(
+    DeleteRecordsApi,
     ["topics", ({ name = "", partitions }) => ({ name, partitions: partitions?.length })],
     ["topics", ({ name }) => name]
   ),
