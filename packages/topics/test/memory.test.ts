@@ -6,7 +6,7 @@ import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { afterAll, describe, expect, it } from "vitest"
 import { makeProducer } from "../../../test/support/Producer.ts"
-import { WorkBudget } from "../src/engine/WorkBudget.ts"
+import { PageBudget } from "../src/engine/PageBudget.ts"
 import { makeGate, range, setUp, until } from "./Fixture.ts"
 
 setFlagsFromString("--expose-gc")
@@ -19,7 +19,7 @@ afterAll(() => broker.close())
 describe("a budget of 100 bytes", () => {
   function budgetOf() {
     const events: Array<number | "room"> = []
-    const budget = new WorkBudget<number>(() => events.push("room"), 100)
+    const budget = new PageBudget<number>(() => events.push("room"), 100)
     const request = (partition: number) => budget.request(partition, () => events.push(partition))
     return { budget, request, told: () => events.splice(0) }
   }

@@ -11,10 +11,10 @@ import * as Effect from "effect/Effect"
 import type * as Exit from "effect/Exit"
 import type * as Fiber from "effect/Fiber"
 import type { Claim, JoinOptions, Page, Problem } from "../api/Engine.ts"
+import type { PageBudget } from "./PageBudget.ts"
 import { type DecodedPage, pagesOf } from "./Pages.ts"
 import { run } from "./Problems.ts"
 import type { SpareBuffers } from "./SpareBuffers.ts"
-import type { WorkBudget } from "./WorkBudget.ts"
 
 /** How long a stop waits for a handler before it says so. */
 const SILENT_STOP_MS = 5_000
@@ -24,7 +24,7 @@ export interface ClaimParts extends Pick<JoinOptions, "topic" | "group" | "onCla
   readonly member: Member
   readonly reader: Reader
   readonly buffers: SpareBuffers
-  readonly budget: WorkBudget<Claim>
+  readonly budget: PageBudget<Claim>
   readonly onRelease: (partition: number) => void
 }
 

@@ -20,10 +20,10 @@ import * as Fiber from "effect/Fiber"
 import type * as Scope from "effect/Scope"
 import type { Consumer, JoinOptions } from "../api/Engine.ts"
 import { type ClaimParts, PartitionClaim } from "./Claims.ts"
+import { PageBudget } from "./PageBudget.ts"
 import { run } from "./Problems.ts"
 import { SpareBuffers } from "./SpareBuffers.ts"
 import { patiently, stillExisting, warnOfWaits } from "./Waiting.ts"
-import { WorkBudget } from "./WorkBudget.ts"
 
 const IDLE_CHECK_MS = 2_000
 
@@ -104,7 +104,7 @@ export class GroupConsumer implements Consumer {
         onNotice: (notice) => onWarning(noticeText(options, notice))
       })
       const buffers = new SpareBuffers()
-      const budget: ClaimParts["budget"] = new WorkBudget(() => reader.wake())
+      const budget: ClaimParts["budget"] = new PageBudget(() => reader.wake())
       const isPaused = (): boolean => budget.isFull
       const reader = new Reader(client, scope, { copy: buffers.copy, onWaiting: warnOfWaits(onWarning), isPaused })
       const onRelease = (partition: number): void => {

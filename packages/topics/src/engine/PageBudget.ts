@@ -12,7 +12,7 @@ const WORK_BYTES = 128 * 1024 * 1024
 /** So many partitions can work at once, however large their batches are. One stuck handler therefore stops no other. */
 const TURNS_MIN = 4
 
-export class WorkBudget<Partition> {
+export class PageBudget<Partition> {
   readonly #bytesMax: number
   readonly #onRoom: () => void
   readonly #turns = new Map<Partition, number>()
