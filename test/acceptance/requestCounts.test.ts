@@ -38,7 +38,7 @@ const AUTHORIZER = {
   "super.users": "User:ANONYMOUS"
 }
 
-/** The test kit's log lacks the private calls, and those of the node's own client. */
+/** The test kit's log lacks the private calls, and those of the node's own client. `send` is not public, so it needs a cast. */
 const sent = vi.spyOn(Connection.prototype as unknown as { send(api: { name: string }): unknown }, "send")
 afterAll(() => sent.mockRestore())
 

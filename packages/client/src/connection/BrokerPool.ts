@@ -17,7 +17,7 @@ type Open = (
   options: Pick<ConnectionOptions, "onNegotiated">
 ) => Effect.Effect<Connection, ClientError, Scope.Scope>
 
-/** The attempts of one call at several brokers. **Invariant** At most one of them sends requests that change state. */
+/** The attempts of one call at several brokers. **Invariant** At most one of them sends changes, other than InitProducerId. */
 class Attempts {
   /** The connection of the first attempt that has sent a change. */
   changer: Connection | undefined

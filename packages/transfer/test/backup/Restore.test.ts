@@ -223,6 +223,7 @@ describe("restore", () => {
       vi.spyOn(Connection.prototype, "versionOf").mockImplementation(function (this: Connection, api) {
         return versionOf.call(this, api.name === "ImportBatches" ? { ...api, maxVersion } : api)
       })
+      // The cast is needed because `send` is not public.
       const sent = vi.spyOn(Connection.prototype as unknown as { send(api: { name: string }): unknown }, "send")
       expect(await restoreAt(cluster)).toMatchObject({ code: 0 })
       expect(sent.mock.calls.filter(([{ name }]) => name === "ImportBatches")).toHaveLength(requests)
