@@ -3,6 +3,7 @@
 import { useMemo, useState } from "preact/hooks"
 import { useAllowed } from "./api/Allowed.ts"
 import { forgetCredentials, hasCredentials, type Success } from "./api/Calls.ts"
+import { useOldData } from "./api/Freshness.ts"
 import { useCall } from "./api/Hooks.ts"
 import { focusSearch, moveRow, useKeys } from "./Keys.ts"
 import { goTo, hrefOf, type Route, useRoute } from "./model/Route.ts"
@@ -19,7 +20,7 @@ import { TopicsPage } from "./pages/Topics.tsx"
 import { TransactionPage, TransactionsPage } from "./pages/Transactions.tsx"
 import { UsersPage } from "./pages/Users.tsx"
 import { FilteredLists } from "./parts/Filtered.tsx"
-import { Problem, Unloaded } from "./parts/Notes.tsx"
+import { OldDataBanner, Unloaded } from "./parts/Notes.tsx"
 import { SchemasPage } from "./schemas/Schemas.tsx"
 import { applyTheme, nextTheme, type Theme, themeOf } from "./Theme.ts"
 
@@ -143,6 +144,7 @@ const Help = () => (
 export function App() {
   const place = useRoute()
   const status = useCall("Status", undefined, 5_000)
+  const old = useOldData()
   const [help, setHelp] = useState(false)
   const [isSigningIn, setSigningIn] = useState(false)
   const keys = useMemo(
@@ -178,8 +180,8 @@ export function App() {
         onSignOut={signOut}
         onHelp={() => setHelp(!help)}
       />
-      <main>
-        {status.error?.tag === "Gone" && <Problem error={status.error} />}
+      <main class={old.length > 0 ? "old" : undefined}>
+        <OldDataBanner errors={old} />
         {help && <Help />}
         <FilteredLists.Provider value={status.value.filteredLists}>
           <Page place={place} />

@@ -2,17 +2,19 @@
  * Hooks for admin calls, which poll while the page is visible. No page keeps a stream open, because all tabs of a browser
  * share six connections to a node.
  */
-import { useCallback, useEffect, useState } from "preact/hooks"
+import { useCallback, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks"
 import {
   CallError,
   type CallTag,
   call,
   follow,
   type Item,
+  isOutage,
   type Payload,
   type StreamTag,
   type Success
 } from "./Calls.ts"
+import { OldData, useMarkedOld } from "./Freshness.ts"
 
 export interface CallState<A> {
   /**
@@ -71,13 +73,28 @@ export function useItems<T extends StreamTag>(
   })
 }
 
+interface Polled<A> {
+  readonly subject?: string
+  readonly text?: string
+  readonly value?: A
+  /** When `value` arrived. */
+  readonly atMs?: number
+  readonly error?: CallError
+}
+
+function afterFailure<A>(before: Polled<A>, subject: string, error: CallError): Polled<A> {
+  if (before.subject !== subject || error.tag === "Forbidden") return { subject, error }
+  const isOld = before.atMs !== undefined && isOutage(error)
+  return { ...before, error: isOld ? new OldData(error, before.atMs) : error }
+}
+
 function usePolled<A>(
   tag: CallTag | StreamTag,
   payload: unknown,
   everyMs: number | undefined,
   load: (signal: AbortSignal) => Promise<A>
 ): CallState<A> {
-  const [state, setState] = useState<{ subject?: string; text?: string; value?: A; error?: CallError }>({})
+  const [state, setState] = useState<Polled<A>>({})
   const [round, setRound] = useState(0)
   const subject = subjectOf(tag, payload)
   const text = JSON.stringify(payload)
@@ -93,18 +110,15 @@ function usePolled<A>(
     const run = () => {
       load(controller.signal).then(
         (value) => {
-          setState({ subject, text, value })
+          setState({ subject, text, value, atMs: Date.now() })
           if (everyMs !== undefined) later(everyMs)
         },
         (error: unknown) => {
           if (controller.signal.aborted) return
           const failure = errorOf(error)
-          setState((before) => ({
-            ...(before.subject === subject && failure.tag !== "Forbidden" ? before : { subject }),
-            error: failure
-          }))
+          setState((before) => afterFailure(before, subject, failure))
           if (failure.tag === "Unauthorized") return
-          if (everyMs !== undefined || failure.tag === "Gone") later(Math.max(everyMs ?? 0, RETRY_MS))
+          if (everyMs !== undefined || isOutage(failure)) later(Math.max(everyMs ?? 0, RETRY_MS))
         }
       )
     }
@@ -116,6 +130,7 @@ function usePolled<A>(
   }, [tag, text, everyMs, round])
   const refresh = useCallback(() => setRound((before) => before + 1), [])
   const { value, error } = state.subject === subject ? state : {}
+  useMarkedOld(error)
   return { value, isOutdated: value !== undefined && state.text !== text, error, refresh }
 }
 
@@ -129,19 +144,40 @@ export function useSettled(text: string): string {
   return settled
 }
 
-/** Runs a user action, and tracks whether it is in progress and its error. */
+const actions = new EventTarget()
+
+/** Holds a message about an action, which ends when the user starts the next action anywhere on the page. */
+export function useOutcome<A>(): readonly [outcome: A | undefined, setOutcome: (outcome: A) => void] {
+  const [outcome, setOutcome] = useState<A>()
+  useLayoutEffect(() => {
+    const clear = () => setOutcome(undefined)
+    actions.addEventListener("start", clear)
+    return () => actions.removeEventListener("start", clear)
+  }, [])
+  return [outcome, setOutcome]
+}
+
+/** Runs a user action, and tracks whether it is in progress and its error. `run` does nothing while one is in progress. */
 export function useAction(): {
   readonly busy: boolean
   readonly error: CallError | undefined
   readonly run: (action: () => Promise<void>) => void
 } {
-  const [state, setState] = useState<{ busy: boolean; error: CallError | undefined }>({ busy: false, error: undefined })
-  const run = useCallback((action: () => Promise<void>) => {
-    setState({ busy: true, error: undefined })
-    action().then(
-      () => setState({ busy: false, error: undefined }),
-      (error: unknown) => setState({ busy: false, error: errorOf(error) })
-    )
+  const isRunning = useRef(false)
+  const [busy, setBusy] = useState(false)
+  const [error, setError] = useOutcome<CallError>()
+  const run = useCallback(async (action: () => Promise<void>) => {
+    if (isRunning.current) return
+    isRunning.current = true
+    setBusy(true)
+    actions.dispatchEvent(new Event("start"))
+    try {
+      await action()
+    } catch (failure) {
+      setError(errorOf(failure))
+    }
+    isRunning.current = false
+    setBusy(false)
   }, [])
-  return { ...state, run }
+  return { busy, error, run }
 }

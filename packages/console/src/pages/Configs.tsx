@@ -11,6 +11,8 @@ import { useOrder } from "../parts/Order.ts"
 import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { Table } from "../parts/Table.tsx"
 
+const POLL_MS = 5_000
+
 type Config = Success<"Configs">[number]
 
 /**
@@ -66,7 +68,7 @@ interface TableProps {
 }
 
 export function ConfigTable({ kind, name, only }: TableProps) {
-  const { value, error, refresh } = useCall("Configs", { kind, name })
+  const { value, error, refresh } = useCall("Configs", { kind, name }, POLL_MS)
   const [search, setSearch] = useState("")
   const [edited, setEdited] = useState<Config | undefined>(undefined)
   const may = useAllowed(kind === "broker" ? "cluster" : kind, kind === "broker" ? "" : name)

@@ -2,9 +2,10 @@
 import { useState } from "preact/hooks"
 import type { May } from "../api/Allowed.ts"
 import { call, type Success } from "../api/Calls.ts"
-import { useAction } from "../api/Hooks.ts"
+import { useAction, useOutcome } from "../api/Hooks.ts"
 import { count, plural } from "../model/Format.ts"
 import { hrefOf } from "../model/Route.ts"
+import { ActionButton } from "../parts/ActionButton.tsx"
 import { Confirm } from "../parts/Dialog.tsx"
 import { Bar, Check, Search } from "../parts/Fields.tsx"
 import { Problem } from "../parts/Notes.tsx"
@@ -48,7 +49,7 @@ const Outcome = ({ redriven, failed, failures: [first] }: Success<"Redrive">) =>
 
 export function DeadJobs(props: Props) {
   const { group, dead, may, search, isOutdated, refresh } = props
-  const [outcome, setOutcome] = useState<Success<"Redrive">>()
+  const [outcome, setOutcome] = useOutcome<Success<"Redrive">>()
   const [question, ask] = useState<Question>()
   const [picked, setPicked] = useState<ReadonlySet<string>>(new Set())
   const { busy, error, run } = useAction()
@@ -57,15 +58,17 @@ export function DeadJobs(props: Props) {
   const selected = dead.jobs.filter((job) => picked.has(keyOf(job)))
   const pick = (jobs: ReadonlyArray<DeadJob>) => setPicked(new Set(jobs.map(keyOf)))
   const redrive = async (ids: Question["ids"]) => {
-    setOutcome(undefined)
     setOutcome(await call("Redrive", ids === "all" ? { group } : { group, id: ids.join() }).finally(refresh))
   }
-  const act = (tag: Question["call"], { id }: DeadJob) =>
-    tag === "Discard" ? ask({ call: tag, ids: [id] }) : busy || run(() => redrive([id]))
   const buttons = (job: DeadJob) =>
-    actions.map(([tag, text]) => (
-      <RowButton key={tag} text={text} label={`${text} job ${job.id}`} onClick={() => act(tag, job)} />
-    ))
+    actions.map(([tag, text]) => {
+      const names = { text, label: `${text} job ${job.id}` }
+      return tag === "Discard" ? (
+        <RowButton key={tag} {...names} onClick={() => ask({ call: tag, ids: [job.id] })} />
+      ) : (
+        <ActionButton key={tag} {...names} busy={busy} onClick={() => run(() => redrive([job.id]))} />
+      )
+    })
   const box = (job: DeadJob) => (
     <input
       type="checkbox"

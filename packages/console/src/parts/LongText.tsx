@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks"
 import { CallError } from "../api/Calls.ts"
-import { useAction } from "../api/Hooks.ts"
+import { useAction, useOutcome } from "../api/Hooks.ts"
 import { hexDump, withVisibleControls } from "../text/Bytes.ts"
 import { SCROLLABLE } from "./Scrollable.ts"
 import { Pager } from "./Table.tsx"
@@ -59,7 +59,7 @@ async function copy(text: string): Promise<void> {
 }
 
 export function CopyButton({ text, label = "Copy" }: { readonly text: () => string; readonly label?: string }) {
-  const [isCopied, setCopied] = useState(false)
+  const [isCopied, setCopied] = useOutcome<boolean>()
   const { error, run } = useAction()
   const press = () =>
     run(async () => {

@@ -2,6 +2,7 @@
 import type { Payload, Success } from "../api/Calls.ts"
 import { call } from "../api/Calls.ts"
 import { useAction } from "../api/Hooks.ts"
+import { ActionButton } from "./ActionButton.tsx"
 
 type Action = Payload<"DevOrder">["action"]
 type State = NonNullable<Success<"DevNodes">>[number]["state"]
@@ -42,15 +43,13 @@ export function NodeActions({ node, status, state, onDone }: Props) {
       {error !== undefined && <span class="bad">{error.message}</span>}
       {state !== undefined &&
         ACTIONS[state].map(([action, text]) => (
-          <button
+          <ActionButton
             key={action}
-            type="button"
-            disabled={busy}
+            text={text}
+            label={`${text} node ${node}`}
+            busy={busy}
             onClick={() => perform(action)}
-            aria-label={`${text} node ${node}`}
-          >
-            {text}
-          </button>
+          />
         ))}
       {state === "starting" && <span class="soft">starting</span>}
       {admin !== undefined && (state === undefined || state === "ready" || state === "cut") && (

@@ -2,13 +2,27 @@
 
 import type { ComponentChildren } from "preact"
 import type { CallError } from "../api/Calls.ts"
+import { OldData } from "../api/Freshness.ts"
+import { formatTime } from "../model/Format.ts"
 import { withVisibleControls } from "../text/Bytes.ts"
 
 export function Problem({ error }: { readonly error: CallError | undefined }) {
-  if (error === undefined) return null
+  if (error === undefined || error instanceof OldData) return null
   return (
     <p class="problem" role="alert">
       {error.message}
+    </p>
+  )
+}
+
+/** Says why the page's data is old, and how old it is. */
+export function OldDataBanner({ errors }: { readonly errors: ReadonlyArray<OldData> }) {
+  if (errors[0] === undefined) return null
+  const reasons = errors.some(({ tag }) => tag === "Gone") ? errors.filter(({ tag }) => tag === "Gone") : errors
+  return (
+    <p class="problem old-data" role="alert">
+      <strong>This page shows old data, from {formatTime(errors[0].atMs)}.</strong> {reasons[0]!.message} The page keeps
+      trying to load new data.
     </p>
   )
 }

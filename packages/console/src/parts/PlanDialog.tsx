@@ -1,7 +1,7 @@
 /** The dialog of every destructive action. It shows the node's plan for a change, and applies exactly that plan. */
 import type { ComponentChildren } from "preact"
 import { useEffect, useState } from "preact/hooks"
-import { CallError, call, type Payload, type Success } from "../api/Calls.ts"
+import { type CallError, call, type Payload, type Success } from "../api/Calls.ts"
 import { errorOf, TYPING_PAUSE_MS, useAction } from "../api/Hooks.ts"
 import { plural } from "../model/Format.ts"
 import { withVisibleControls } from "../text/Bytes.ts"
@@ -14,8 +14,6 @@ type Plan = Success<"Plan">
 
 /** A longer list may scroll, so it shows its length. */
 const SHORT_LIST = 5
-
-const NO_RESPONSE = "The node did not respond, so the change may or may not have been made. It is safe to try again."
 
 interface Planned<A> {
   readonly plan?: A
@@ -119,7 +117,6 @@ export function PlanDialog({ change, ready = true, fits, isDangerous = true, onD
     } catch (failure) {
       // After any other error, the plan stays, so that a retry after a lost response cannot act twice.
       if (errorOf(failure).code === "STALE_PLAN") setRound(round + 1)
-      if (errorOf(failure).tag === "Gone") throw new CallError("Gone", NO_RESPONSE)
       throw failure
     }
     const finish = onDone ?? props.onClose
