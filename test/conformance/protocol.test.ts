@@ -95,6 +95,8 @@ const OWN_FIELDS = [
   "coverage",
   "list",
   "listVisibility",
+  "includeAdminPorts",
+  "adminPorts",
   "includeOtherLogins",
   "otherLoginsNode",
   "otherLogins",

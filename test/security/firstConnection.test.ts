@@ -237,3 +237,41 @@ it.each(["plain", "sasl", "tls"])("the admin client recognizes the Kafka port %s
   })
   expect((await commandLine("fibers", "--admin", address)).stderr).toContain("is a Kafka port, not an admin port")
 })
+
+describe("a command for the admin port, with -b", () => {
+  const header = async (kind: string, ...flags: Array<string>) => {
+    const { stdout, stderr } = await commandLine(
+      "top",
+      "-n",
+      "1",
+      "--interval",
+      "1ms",
+      "-b",
+      at(ports[kind]!),
+      ...flags
+    )
+    return stdout.split(" ")[0] || stderr
+  }
+
+  it("uses TLS at the admin port if the Kafka port has it", async () => {
+    expect(await header("plain")).toBe(broker.admin)
+    expect(await header("tls", "--tls-ca", path("ca"))).toBe(`https://${broker.admin}`)
+  })
+
+  it("logs in at both ports", async () => {
+    writeFileSync(path("password"), PASSWORD)
+    const login = ["--user", "bob", "--password-file", path("password"), "--sasl-mechanisms", "PLAIN"]
+    expect(await header("sasltls", "--tls-ca", path("ca"), ...login)).toContain("User:bob lacks the permission")
+  })
+
+  it("names the cause and the other flag", async () => {
+    expect(await header("sasl")).toMatch(/To authenticate, pass --user.* with --admin/s)
+    expect(await header("admin")).toMatch(/serves HTTP.* Pass an admin port with --admin/s)
+    expect(await header("sasl", "--admin", broker.admin!)).toBe(broker.admin)
+    expect((await commandLine("fibers", "--admin", at(ports.plain!))).stderr).toContain("the Kafka port with -b")
+    await using closed = await startEmbedded()
+    expect((await commandLine("fibers", "-b", closed.bootstrap)).stderr).toMatch(/--admin.*admin port is disabled/s)
+    const several = await commandLine("cluster", "accept-clock", "-b", `${closed.bootstrap},${at(ports.plain!)}`)
+    expect(several).toMatchObject({ code: 2, stderr: expect.stringContaining("changes one node") })
+  })
+})

@@ -497,7 +497,7 @@ describe("a trust store", { tags: ["openssl"] }, () => {
     expect(await get(admin, "/api/Status", forged)).toContain("requires its admin key")
     expect(await get(registry, "/subjects", ann)).toBe("[]")
     expect(await get(registry, "/subjects", forged)).toMatch(/ECONNRESET|EPIPE/)
-    const clients = openClients(both)
+    const clients = openClients({ authorities: both, keepsDefaults: true })
     onTestFinished(clients.close)
     await expect(clients.connect({ address: admin, key: "key" }).users()).resolves.toEqual([])
   })

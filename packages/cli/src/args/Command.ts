@@ -159,8 +159,7 @@ const REPLACEMENTS: ReadonlyArray<readonly [written: RegExp, flag: string, value
   [/^offset$/, "from", "POSITION"],
   [/^max-messages$/, "count", "N"],
   [/^port$/, "kafka-port", "PORT"],
-  [/^(port|host|brokers?|broker-list|zookeeper)$/, "bootstrap-server", "HOST:PORT"],
-  [/^(port|host)$/, "admin", "HOST:PORT"]
+  [/^(port|host|brokers?|broker-list|zookeeper)$/, "bootstrap-server", "HOST:PORT"]
 ]
 
 function suggestionFor(written: string, flags: ReadonlyArray<Flag>): string {

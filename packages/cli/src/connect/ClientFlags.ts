@@ -93,6 +93,14 @@ export const YES: Flag = { name: "yes", doc: "Make the change even if it looks l
 export const ADMIN: ReadonlyArray<Flag> = [
   JSON_OUTPUT,
   {
+    name: "bootstrap-server",
+    alias: "b",
+    value: "HOST:PORT",
+    doc: "Brokers to ask for the address of an admin port, separated by commas",
+    variable: "CHRONIK_BOOTSTRAP_SERVER",
+    connection: true
+  },
+  {
     name: "admin",
     value: "HOST:PORT",
     doc: "Address of a node's admin port",
@@ -116,10 +124,11 @@ export const ADMIN: ReadonlyArray<Flag> = [
   {
     name: "tls-ca",
     value: "FILE",
-    doc: "PEM file with the CAs to trust if --admin starts with https://",
+    doc: "PEM file with the CAs to trust. With -b, use TLS on both ports. With --admin, the address must start with https://",
     variable: "CHRONIK_TLS_CA",
     connection: true
-  }
+  },
+  ...CLUSTER.filter(({ name }) => ["client-cert", "sasl-mechanisms", "command-config"].includes(name))
 ]
 
 export const REGISTRY: ReadonlyArray<Flag> = [

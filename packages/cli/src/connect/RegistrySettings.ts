@@ -76,6 +76,8 @@ export async function registrySettingsOf(parsed: Parsed): Promise<RegistrySettin
 
 const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
 
+export const isLoopbackHost = (host: string): boolean => LOOPBACK.test(host)
+
 const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, "")
 
 export const isOnHost = (url: URL, host: string): boolean =>

@@ -5,7 +5,7 @@
 import type { AdminApi, AdminOptions } from "@chronik-effect/admin/api/AdminApi.ts"
 import type { AdminError } from "@chronik-effect/admin/api/Guards.ts"
 import type { TestingApi } from "@chronik-effect/admin/client/TestingClient.ts"
-import { DEFAULT_ADDRESS, isAdminError, openClients } from "@chronik-effect/admin/NodeClient.ts"
+import { DEFAULT_ADDRESS, isAdminError, type NodeClients, openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { localAdminAddress } from "@chronik-effect/admin/transport/LocalCluster.ts"
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
 import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
@@ -14,6 +14,7 @@ import { tlsProblem } from "@chronik-effect/platform/net/NetClient.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { reportLostOutput, stdout, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Parsed } from "../args/Command.ts"
+import { isSet, warnIfOverridden } from "../args/Flags.ts"
 import { promptPassword } from "../args/Prompt.ts"
 import { readDuration } from "../args/Time.ts"
 import { type LoginFlag, loginFlagOf } from "./LoginFlags.ts"
@@ -71,29 +72,77 @@ async function credentialsOf(parsed: Parsed, login: LoginFlag, address: string):
   return { user, password }
 }
 
-export async function withAdmin(
-  parsed: Parsed,
-  run: (target: AdminTarget) => Promise<void>,
-  timeoutMs?: number
-): Promise<number> {
+export interface AdminUse {
+  /** The timeout of a call. */
+  readonly timeoutMs?: number
+  /**
+   * Who is asked for the admin port if the command has a Kafka address. `named-node` is for a change to one node: it
+   * takes only the flag -b with one address, because a variable names a cluster. Default: `cluster`.
+   */
+  readonly asks?: "cluster" | "named-node" | "nobody"
+}
+
+/** The way to an admin port. */
+export interface AdminRoute {
+  readonly clients: NodeClients
+  readonly options: AdminOptions
+  readonly address: string
+}
+
+/** Uses the address of --admin, or else the default. */
+async function directRoute(parsed: Parsed, login: LoginFlag | undefined): Promise<AdminRoute> {
   const given = textOf(parsed, "admin", "CHRONIK_ADMIN")
   const address = given ?? (await localAdminAddress(DEFAULT_ADDRESS)) ?? DEFAULT_ADDRESS
   if (!/^(https?:\/\/\S+|(\[[^\]\s]+\]|[^:\s]+):\d{1,5})$/.test(address)) {
     throw usage(`--admin must be HOST:PORT, such as 127.0.0.1:9094, but is "${address}".`)
   }
-  const login = loginFor(parsed)
   const credentials = login === undefined ? { key: keyOf(parsed) } : await credentialsOf(parsed, login, address)
-  const clients = openClients(authoritiesOf(parsed))
+  const clients = openClients({ authorities: authoritiesOf(parsed), keepsDefaults: true })
+  // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
+  // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
+  return { clients, address, options: { ...(given !== undefined && { address: given }), ...credentials } }
+}
+
+/** The flags that only the way through a Kafka port reads. */
+const KAFKA_FLAGS = ["bootstrap-server", "command-config", "client-cert", "sasl-mechanisms"]
+
+/** A flag wins over a variable, and CHRONIK_ADMIN over CHRONIK_BOOTSTRAP_SERVER. */
+async function routeOf(parsed: Parsed, login: LoginFlag | undefined, asks: AdminUse["asks"]): Promise<AdminRoute> {
+  const direct = () => directRoute(parsed, login)
+  if (asks === "nobody") return direct()
+  const flag = KAFKA_FLAGS.find((name) => parsed.flags.has(name))
+  if (parsed.flags.has("admin")) {
+    warnIfOverridden(parsed, { admin: KAFKA_FLAGS })
+    return direct()
+  }
+  if (asks === "named-node" && flag !== undefined && parsed.flags.get("bootstrap-server")?.[0]?.includes(",") !== false)
+    throw usage("This command changes one node. Pass -b with only that node's address, or --admin.")
+  const hasVariable = Boolean(process.env.CHRONIK_BOOTSTRAP_SERVER || process.env.CHRONIK_COMMAND_CONFIG)
+  const usesVariable = hasVariable && asks !== "named-node" && textOf(parsed, "admin", "CHRONIK_ADMIN") === undefined
+  if (flag === undefined && !usesVariable) return direct()
+  const { routeThroughKafka } = await import("./AdminThroughKafka.ts")
+  return routeThroughKafka(parsed, {
+    key: keyOf(parsed),
+    hasLogin: login !== undefined && !parsed.flags.has("admin-key-file"),
+    isOneNode: asks === "named-node" || isSet(parsed, "one-node"),
+    fallback: flag === undefined ? direct : undefined
+  })
+}
+
+export async function withAdmin(
+  parsed: Parsed,
+  run: (target: AdminTarget) => Promise<void>,
+  { timeoutMs, asks = "cluster" }: AdminUse = {}
+): Promise<number> {
+  const login = loginFor(parsed)
+  const { clients, address, ...route } = await routeOf(parsed, login, asks)
   // A command that follows a stream would otherwise never end, as in `events | head`.
   stdout.onError((error) => {
     reportLostOutput(error)
     process.exit()
   })
   try {
-    // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
-    // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
-    const node = given === undefined ? {} : { address: given }
-    const options = { ...node, timeoutMs, ...credentials }
+    const options = { ...route.options, timeoutMs }
     await run({ admin: clients.connect(options), testing: clients.connectTesting(options), address })
     return 0
   } catch (error) {
@@ -106,11 +155,11 @@ export async function withAdmin(
 const message = ({ _tag, message, reason }: AdminError, address: string, login: LoginFlag | undefined): Text => {
   // A wait of the test kit adds a report.
   if (String(_tag) === "TimedOut") return linesOf(message)
-  if (reason?._tag === "kafka-port") return `${message} Pass that with --admin.`
+  if (reason?._tag === "kafka-port") return `${message} Pass that with --admin, or pass the Kafka port with -b.`
   if (_tag === "Unreachable") {
     return (
       `${message} Is the broker running? It prints its admin address at startup. If that is not ${address}, pass ` +
-      "it with --admin."
+      "it with --admin, or pass a Kafka port with -b."
     )
   }
   if (login?.name.startsWith("CHRONIK_") && (_tag === "Forbidden" || _tag === "Unauthorized"))

@@ -24,7 +24,7 @@ import { explainUnknownTopic } from "./UnknownTopic.ts"
 const DEFAULT_BOOTSTRAP = "127.0.0.1:9092"
 const DEFAULT_TIMEOUT_SECONDS = "30"
 
-const givenBootstrap = (parsed: Parsed): string | undefined =>
+export const givenBootstrap = (parsed: Parsed): string | undefined =>
   given(parsed, "bootstrap-server", "CHRONIK_BOOTSTRAP_SERVER") ??
   (clientConfigOf(parsed).properties.get("bootstrap.servers") || undefined)
 
@@ -44,10 +44,10 @@ export function timeoutOf(parsed: Parsed): number {
 export async function clientOptionsOf(
   parsed: Parsed,
   bootstrap: string,
-  prefix?: FlagPrefix
+  prefix?: FlagPrefix,
+  timeoutMs: number = timeoutOf(parsed)
 ): Promise<KafkaClientOptions> {
   const access = await accessOf(parsed, prefix)
-  const timeoutMs = timeoutOf(parsed)
   return {
     bootstrap,
     timeoutMs,

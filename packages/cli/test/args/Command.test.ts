@@ -112,5 +112,5 @@ it.each([
   ["serve --port=1", "--kafka-port PORT"],
   ["cluster dev --port 1", "--kafka-port PORT"],
   ["topic list --port 1", "--bootstrap-server HOST:PORT"],
-  ["top --port 1", "--admin HOST:PORT"]
+  ["top --port 1", "--bootstrap-server HOST:PORT"]
 ])("%s suggests %s", (line, flag) => expect(() => parse(ROOT, line.split(" "))).toThrow(`Did you mean "${flag}"?`))

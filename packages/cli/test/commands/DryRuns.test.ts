@@ -26,11 +26,8 @@ function run(line: string): Promise<Printed> {
     .split(" ")
     .map((word) => word.replace(/^@/, files))
   const has = (flag: string) => commandOf(line).command.flags.some(({ name }) => name === flag)
-  const admin = words[0] === "testing" ? other.admin! : `127.0.0.1:${adminPort}`
-  return commandLine(
-    ...words,
-    ...(has("bootstrap-server") ? ["-b", node.bootstrap] : has("admin") ? ["--admin", admin] : [])
-  )
+  if (words[0] === "testing") return commandLine(...words, "--admin", other.admin!)
+  return commandLine(...words, ...(has("bootstrap-server") ? ["-b", node.bootstrap] : []))
 }
 
 const commandOf = (line: string) => findSubcommand(ROOT, line.split(" "))

@@ -14,7 +14,7 @@
  */
 
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { LOGIN_HEADER } from "@chronik-effect/core/admin/Headers.ts"
+import { CLUSTER_HEADER, LOGIN_HEADER } from "@chronik-effect/core/admin/Headers.ts"
 import { INSPECT } from "@chronik-effect/core/admin/Needs.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
@@ -26,6 +26,7 @@ import { type HttpServerResponse, setHeader } from "effect/http/HttpServerRespon
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { LoadServer } from "../io/http/HttpPort.ts"
 import { clientHostOf, type RequestsInProgress, serveHttp } from "../io/http/HttpServer.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { CurrentAuthenticator } from "../network/Authenticator.ts"
 import type { RegistryPort } from "../network/RegistryPort.ts"
 import { type CallGroup, makeAdminCalls } from "./calls/AdminCalls.ts"
@@ -69,6 +70,12 @@ const ROUTER_CONFIG = {
   decodeStaticPath: false
 }
 
+const nodeIn = (clusterId: string | undefined, { node }: NodeRef): number | null | undefined => {
+  if (clusterId === undefined) return undefined
+  const isMember = node !== undefined && Context.get(node, MetadataStore).image().clusterId === clusterId
+  return isMember ? Context.get(node, NodeConfig).nodeId : null
+}
+
 export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef, moreCalls?: CallGroup): LoadServer =>
   Effect.gen(function* () {
     const places = new RequestPlaces()
@@ -91,7 +98,9 @@ export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef, moreCalls?: C
     const routes = HttpRouter.addAll([
       // The probes need no admin key, because process supervisors have none.
       route("/health", "public", ({ headers }) =>
-        Effect.succeed(reply({ status: "up", proof: keys.generated?.prove(headers) }))
+        Effect.succeed(
+          reply({ status: "up", proof: keys.generated?.prove(headers), node: nodeIn(headers[CLUSTER_HEADER], nodeRef) })
+        )
       ),
       route("/ready", "public", () => readinessWithRegistry(nodeRef.node)),
       route("/caught-up", "public", () => Effect.succeed(caughtUp(nodeRef.node))),

@@ -57,6 +57,6 @@ export function sync(parsed: Parsed): Promise<number> {
       else print(`The archive ${status.location} is up to date.${pointText(status)}`)
       for (const { kind, message } of status.warnings ?? []) if (kind === "skipped") warn(message)
     },
-    timeoutMs
+    { timeoutMs }
   )
 }

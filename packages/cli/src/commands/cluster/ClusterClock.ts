@@ -17,15 +17,19 @@ const offsetsText = (count: number | undefined): string => {
 }
 
 export const acceptClock = (parsed: Parsed): Promise<number> =>
-  withAdmin(parsed, async ({ admin }) => {
-    const result = await admin.acceptClock({ dryRun: !isSet(parsed, "execute") })
-    if (isSet(parsed, "json")) return print(JSON.stringify(result))
-    const { node, nowMs, wasInDoubt, changed } = result
-    const time = new Date(nowMs).toISOString()
-    if (!wasInDoubt) return print(`Node ${node} does not doubt its clock, which shows ${time}. Nothing was changed.`)
-    const kept = `${keptText(result)}${offsetsText(result.offsets)}`
-    if (changed) return print(`Node ${node} has accepted the time ${time}, and no longer keeps ${kept}. ${HELD}`)
-    print(`The clock of node ${node} shows ${time}. The node doubts it, and keeps ${kept}.`)
-    warn(`Accepting the time deletes that data, and the tombstones that have expired. ${HELD}`)
-    print(`Nothing was changed. If the time is right, ${addExecute(parsed).toLowerCase()}.`)
-  })
+  withAdmin(
+    parsed,
+    async ({ admin }) => {
+      const result = await admin.acceptClock({ dryRun: !isSet(parsed, "execute") })
+      if (isSet(parsed, "json")) return print(JSON.stringify(result))
+      const { node, nowMs, wasInDoubt, changed } = result
+      const time = new Date(nowMs).toISOString()
+      if (!wasInDoubt) return print(`Node ${node} does not doubt its clock, which shows ${time}. Nothing was changed.`)
+      const kept = `${keptText(result)}${offsetsText(result.offsets)}`
+      if (changed) return print(`Node ${node} has accepted the time ${time}, and no longer keeps ${kept}. ${HELD}`)
+      print(`The clock of node ${node} shows ${time}. The node doubts it, and keeps ${kept}.`)
+      warn(`Accepting the time deletes that data, and the tombstones that have expired. ${HELD}`)
+      print(`Nothing was changed. If the time is right, ${addExecute(parsed).toLowerCase()}.`)
+    },
+    { asks: "named-node" }
+  )

@@ -68,7 +68,7 @@ export const cluster: Command = {
       name: "accept-clock",
       doc: "Let data expire after a clock jump or a long downtime",
       notes: [
-        'The command applies to the running node that --admin names, which then deletes what has expired. It also works on a single node, and on a full disk. For a stopped node, use "directory accept-clock".'
+        'The command applies to the running node that --admin or -b names, which then deletes what has expired. It also works on a single node, and on a full disk. For a stopped node, use "directory accept-clock".'
       ],
       flags: [
         { name: "execute", doc: "Accept the time. Without this flag, the command only shows what the node keeps" },

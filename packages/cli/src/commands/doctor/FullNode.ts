@@ -24,7 +24,7 @@ export async function conditionsIfFull(parsed: Parsed, isLocal: boolean): Promis
       async ({ admin }) => {
         conditions = ((await admin.cluster()).conditions ?? []) as ReadonlyArray<Condition>
       },
-      timeoutOf(parsed)
+      { timeoutMs: timeoutOf(parsed), asks: "nobody" }
     ).catch((error: unknown) => {
       if (!(error instanceof CliFailure)) throw error
       warn(`${ADVICE} ${error.message}`)

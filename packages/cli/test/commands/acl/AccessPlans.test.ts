@@ -82,7 +82,7 @@ it("warns users who would lock themselves out", async () => {
   expect(await locksOut("alice", "remove alice")).toBe(true)
   expect(await locksOut("alice", "remove bob")).toBe(false)
   expect(await locksOut("alice", "add * all --deny --host 127.0.0.1")).toBe(true)
-  const clients = openClients(undefined)
+  const clients = openClients()
   onTestFinished(() => clients.close())
   const alice = clients.connect({ address: broker.admin!, user: "alice", password: "old" })
   const { warnings } = await alice.plan({ call: "deleteAcls", acls: [{ ...ALTER, principal: "User:alice" }] })

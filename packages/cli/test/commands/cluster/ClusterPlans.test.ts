@@ -9,7 +9,7 @@ import { HELD_UPGRADE, NEXT_FORMAT } from "../../../../../test/support/NextRelea
 import { Site } from "../../../../../test/support/Site.ts"
 
 const site = new Site()
-const clients = openClients(undefined)
+const clients = openClients()
 let admin: AdminApi
 const run = (line: string) => commandLine(...line.split(" "), "-b", site.node().bootstrap)
 const adminAddress = (): string => `127.0.0.1:${site.node().report.admin!.port}`

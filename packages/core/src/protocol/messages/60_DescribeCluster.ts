@@ -15,7 +15,9 @@ export const DescribeClusterRequest = message(
     endpointType: int8("1+", { default: 1 }),
     includeFencedBrokers: bool("2+"),
     /** chronik-effect only: one of `LISTS` in `security/FilteredLists.ts`. */
-    list: string("0+", { tag: 30_000, ignorable: true })
+    list: string("0+", { tag: 30_000, ignorable: true }),
+    /** chronik-effect only: asks for `adminPorts`. */
+    includeAdminPorts: bool("0+", { tag: 30_001, ignorable: true })
   }
 )
 export type DescribeClusterRequest = TypeOf<typeof DescribeClusterRequest>
@@ -39,7 +41,13 @@ export const DescribeClusterResponse = message(
     }),
     clusterAuthorizedOperations: int32("0+", { default: -2147483648 }),
     /** chronik-effect only: "filtered" if ACLs can hide a part of `list` from the client, or else "whole". */
-    listVisibility: string("0+", { tag: 30_000, ignorable: true })
+    listVisibility: string("0+", { tag: 30_000, ignorable: true }),
+    /** chronik-effect only: the responding node first, and fenced nodes last. The port is -1 if it is disabled. */
+    adminPorts: array(
+      "0+",
+      { nodeId: int32("0+"), kafkaHost: string("0+"), host: string("0+"), port: int32("0+") },
+      { tag: 30_001, ignorable: true }
+    )
   }
 )
 export type DescribeClusterResponse = TypeOf<typeof DescribeClusterResponse>

@@ -12,8 +12,9 @@ import {
   type DescribeClusterResponse
 } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { Effect } from "effect"
+import { NodeConfig } from "../../config/NodeConfig.ts"
 import { makeClientView } from "../../metadata/ClientView.ts"
-import { CLUSTER_OPERATIONS, OPERATIONS_NOT_REQUESTED } from "../../metadata/ClusterView.ts"
+import { type BrokerView, CLUSTER_OPERATIONS, OPERATIONS_NOT_REQUESTED } from "../../metadata/ClusterView.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Handler } from "../request/Handler.ts"
 
@@ -23,6 +24,16 @@ const CONTROLLERS = 2
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const viewFor = yield* makeClientView
+  const { nodeId: self } = yield* NodeConfig
+  const rank = ({ nodeId, fenced }: BrokerView): number => (nodeId === self ? 0 : fenced ? 2 : 1)
+  const adminPortsOf = (all: ReadonlyArray<BrokerView>): DescribeClusterResponse["adminPorts"] =>
+    all
+      .toSorted((a, b) => rank(a) - rank(b))
+      .map(({ nodeId, endpoint }) => ({
+        nodeId,
+        kafkaHost: endpoint.host,
+        ...(store.image().brokers.get(nodeId)?.adminAddress ?? { host: "", port: -1 })
+      }))
 
   const handler: Handler<DescribeClusterRequest, DescribeClusterResponse> = {
     api: DescribeClusterApi,
@@ -41,6 +52,7 @@ export const make = Effect.gen(function* () {
           controllerId,
           // With an authorizer, the guard decides.
           listVisibility: request.list ? "whole" : "",
+          adminPorts: request.includeAdminPorts ? adminPortsOf(all) : [],
           brokers: shown.map(({ nodeId, endpoint, rack, fenced }) => ({
             brokerId: nodeId,
             host: endpoint.host,
@@ -69,5 +81,6 @@ const rejected = (endpointType: number): DescribeClusterResponse => ({
   controllerId: -1,
   brokers: [],
   listVisibility: "",
+  adminPorts: [],
   clusterAuthorizedOperations: OPERATIONS_NOT_REQUESTED
 })
