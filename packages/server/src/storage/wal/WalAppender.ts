@@ -343,7 +343,7 @@ export class WalAppender {
     else this.#maintainer.demand(!isBatchKind(kind))
     if (this.#maintainer.cannotGrow) {
       this.#full = true
-      this.#maintainer.ranOutAt(this.#end)
+      this.#maintainer.ranOut()
     }
     return this.#reject()
   }

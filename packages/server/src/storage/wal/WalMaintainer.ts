@@ -99,7 +99,7 @@ export class WalMaintainer {
   #noSpace = false
   #isWithheld = false
   #shortage: Error | undefined
-  /** The WAL's end address when a record was rejected for lack of space. Undefined once there is ample space again. */
+  /** The end of the allocated space when a record was rejected for lack of more. Undefined once there is ample space again. */
   #ranOutAt: number | undefined
   /** Whether an essential record is waiting for space. */
   #isEssential = false
@@ -157,9 +157,10 @@ export class WalMaintainer {
     return this.#ranOutAt !== undefined
   }
 
-  ranOutAt(endAddress: number): void {
+  ranOut(): void {
     if (!this.isOutOfSpace) this.#drawnForBatches = 0
-    this.#ranOutAt = endAddress
+    const { head } = this.#segments
+    this.#ranOutAt = head.startAddress + head.filled
     this.#options.onBusy()
   }
 

@@ -53,6 +53,27 @@ it.effect("a full disk is cleared once it has space again, even if a writer kept
   })
 )
 
+it.effect("a disk stays full while the space that was too small for a record is all that the log has", () =>
+  Effect.gen(function* () {
+    const disk = new SimulatedDisk(1)
+    const health = new ProblemList()
+    const options = { chunkBytes: 2 ** 20, segmentChunks: 2, blockBytesMax: 2 ** 20, metadataReserveBytes: 2 ** 19 }
+    const node = yield* Effect.provideService(startNode(disk.service, options), NodeHealth, health)
+    yield* Effect.addFinalizer(() => node.close)
+    disk.reject = (operation) => (operation === "allocate" ? "ENOSPC" : undefined)
+    while (!node.wal.full()) {
+      write(node, node.notified.length + 1, 200_000)
+      yield* node.wal.awaitDurable
+      yield* turns(10)
+    }
+    yield* pass(3)
+    expect(health.all.map(({ kind }) => kind)).toEqual(["disk-full"])
+    disk.reject = () => undefined
+    yield* pass(4)
+    expect(health.all).toEqual([])
+  })
+)
+
 it.effect("a lack of file descriptors is reported as such", () =>
   Effect.gen(function* () {
     const disk = new SimulatedDisk(1)
