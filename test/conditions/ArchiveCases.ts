@@ -149,6 +149,8 @@ export const ARCHIVE_CASES: Cases<ArchiveReason> = {
     const rehearsal = await site.start({ nodeId: 2, archive, restore: { from: archive }, config: FREQUENT })
     const rival = (await rehearsal.admin.syncArchive()).timeline!
     await site.stop(2)
+    // Without a write, the rehearsal could keep the newest point, and retiring it would need --yes.
+    await write(site)
     await sync(site)
     return {
       reason: { timeline, rivals: { first: [rival], more: 0 } },
