@@ -92,6 +92,8 @@ export type TopicSummary = typeof TopicRpcs.TopicSummary.Type
 export type InFlightNode = typeof TraceRpcs.InFlightNode.Type
 export type InFlightRequest = typeof TraceRpcs.InFlightRequest.Type
 export type Trace = typeof TraceRpcs.Trace.Type
+export type TraceGap = typeof TraceRpcs.TraceGap.Type
+export type TraceNeighbor = typeof TraceRpcs.TraceNeighbor.Type
 export type TraceSpan = typeof TraceRpcs.TraceSpan.Type
 export type TracesOfNodes = typeof TraceRpcs.TracesOfNodes.Type
 

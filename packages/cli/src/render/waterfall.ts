@@ -1,7 +1,7 @@
 /** Renders a trace for the terminal: one line per stage, with a bar that shows its position in time. */
 
 import type { Trace, TraceSpan } from "@chronik-effect/admin/api/AdminApi.ts"
-import { longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
+import { intendedWaitText, recordAgeText } from "@chronik-effect/core/admin/TraceTime.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { elapsedText, sizeText } from "@chronik-effect/core/text/Units.ts"
@@ -30,8 +30,10 @@ const nameOf = (span: TraceSpan, node: number): string => {
 
 /** Starts with the latency by which requests are ranked, so that a list of the slowest requests reads as sorted. */
 const headingOf = (trace: Trace, paint: Paint): string => {
-  const place = trace.topic === null ? "" : ` ${trace.topic}-${trace.partition}`
-  const polled = longPollMs(trace) === 0 ? "" : ` plus a long poll of ${elapsedText(longPollMs(trace))}`
+  const place =
+    trace.topic === null ? "" : ` ${printable(trace.topic)}${trace.partition === null ? "" : `-${trace.partition}`}`
+  const waited = intendedWaitText(trace, elapsedText)
+  const polled = waited === undefined ? "" : ` plus ${waited}`
   const offset = trace.endOffset === null ? "" : ` up to offset ${trace.endOffset - 1}`
   return [
     paint("bold", `${trace.api}${place}  ${elapsedText(trace.latencyMs)}`) + polled + offset,
@@ -56,11 +58,14 @@ export function renderTrace(trace: Trace, paint: Paint, others = 0): ReadonlyArr
     const line = `  ${nameOf(span, node).padEnd(width)}  ${by}  ${length}  |${barOf(row, trace.durationMs)}|`
     return span.kind === "pause" ? paint("yellow", line) : span.kind === "replica" ? paint("dim", line) : line
   })
+  const age = recordAgeText(trace.recordAgeMs, elapsedText)
   return [
     headingOf(trace, paint),
     ...(trace.error === null ? [] : [`  ${paint("red", trace.error)}`]),
+    ...(trace.answer === undefined ? [] : [`  ${trace.answer} (an answer, not a failure)`]),
     `  ${printable(trace.cause)}`,
     ...lines,
+    ...(age === undefined ? [] : [`  ${age}`]),
     ...(trace.traceparent === null ? [] : [`  traceparent ${trace.traceparent}`]),
     ...(others === 0 ? [] : [`  and ${plural(others, `more ${trace.api} request`)} with this cause at the same time`])
   ]

@@ -1,9 +1,10 @@
 /** The requests page: the requests in flight, and the traces of finished requests as waterfalls. */
-import { foldSameWaits, longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
-import { useState } from "preact/hooks"
+import { foldSameWaits, intendedWaitText, rankOf, recordAgeText } from "@chronik-effect/core/admin/TraceTime.ts"
+import { useEffect, useState } from "preact/hooks"
 import type { Payload } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
 import { bytes, formatDuration, formatTime } from "../model/Format.ts"
+import { currentQuery, replaceQuery } from "../model/Route.ts"
 import { Bar, Choice } from "../parts/Fields.tsx"
 import { InFlight } from "../parts/InFlight.tsx"
 import { Empty, NodeProblems, Problem, Waiting } from "../parts/Notes.tsx"
@@ -27,6 +28,7 @@ const APIS = [
   "",
   "Produce",
   "Fetch",
+  "ShareFetch",
   "Metadata",
   "CreateTopics",
   "JoinGroup",
@@ -36,9 +38,29 @@ const APIS = [
 ] as const
 const API_CHOICES = APIS.map((api) => [api, api === "" ? "All requests" : api] as const)
 
+/** A choice that is kept in the address, so that it survives a reload. The first option is the default. */
+function useChoice<A extends string>(name: string, options: ReadonlyArray<readonly [A, string]>) {
+  const fallback = options[0]![0]
+  const read = () => options.find(([one]) => one === currentQuery().get(name))?.[0] ?? fallback
+  const [value, setValue] = useState(read)
+  useEffect(() => {
+    const changed = () => setValue(read())
+    addEventListener("hashchange", changed)
+    return () => removeEventListener("hashchange", changed)
+  }, [])
+  const choose = (chosen: A): void => {
+    const query = currentQuery()
+    if (chosen === fallback) query.delete(name)
+    else query.set(name, chosen)
+    replaceQuery(query)
+    setValue(chosen)
+  }
+  return [value, choose] as const
+}
+
 export function RequestsPage() {
-  const [order, setOrder] = useState<Order>("slowest")
-  const [api, setApi] = useState<(typeof APIS)[number]>("")
+  const [order, setOrder] = useChoice<Order>("show", ORDERS)
+  const [api, setApi] = useChoice("api", API_CHOICES)
   const only = api === "" ? {} : { api }
   return (
     <>
@@ -66,13 +88,22 @@ function PolledTraces({ order, only }: Only & { readonly order: Exclude<Order, "
     <>
       <Problem error={error} />
       <NodeProblems nodes={value?.missing} />
-      {value === undefined ? error === undefined && <Waiting /> : <Traces traces={value.traces} order={order} />}
+      {value === undefined ? (
+        error === undefined && <Waiting />
+      ) : (
+        <Traces traces={value.traces} order={order} only={only} />
+      )}
+      {value?.gaps?.map(({ problem }) => (
+        <p key={problem} class="soft gap">
+          {problem}
+        </p>
+      ))}
       {value?.traces.length === SHOWN && <p class="soft">The list ends after {SHOWN} requests.</p>}
     </>
   )
 }
 
-function Traces({ traces, order }: { readonly traces: ReadonlyArray<Trace>; readonly order: Order }) {
+function Traces({ traces, order, only }: Only & { readonly traces: ReadonlyArray<Trace>; readonly order: Order }) {
   // The expanded trace stays visible while the list around it changes.
   const [open, setOpen] = useState<Trace | undefined>(undefined)
   if (traces.length === 0) return <Empty>{order === "failed" ? "No failed requests." : "No requests yet."}</Empty>
@@ -87,7 +118,7 @@ function Traces({ traces, order }: { readonly traces: ReadonlyArray<Trace>; read
         return (
           <li key={trace.id} class={isOpen ? "open" : ""}>
             <button type="button" data-row aria-expanded={isOpen} onClick={() => setOpen(isOpen ? undefined : trace)}>
-              <span class="took">{formatDuration(trace.latencyMs)}</span>
+              <span class="took">{formatDuration(rankOf(trace, only.api))}</span>
               <span class="api">{others === 0 ? trace.api : `${trace.api} ×${others + 1}`}</span>
               <span class="soft">node {trace.node}</span>
               <span class="who">
@@ -109,18 +140,22 @@ function Traces({ traces, order }: { readonly traces: ReadonlyArray<Trace>; read
 function TraceDetails({ trace }: { readonly trace: Trace }) {
   const where =
     trace.topic === null ? undefined : `${trace.topic}${trace.partition === null ? "" : `-${trace.partition}`}`
+  const waited = intendedWaitText(trace, formatDuration)
+  const age = recordAgeText(trace.recordAgeMs, formatDuration)
   const facts = [
     formatTime(trace.atMs, true),
     where,
     trace.clientId === null ? undefined : `client ${trace.clientId}`,
     bytes(trace.requestBytes),
-    longPollMs(trace) === 0 ? undefined : `plus a long poll of ${formatDuration(longPollMs(trace))}`,
+    waited && `${formatDuration(trace.latencyMs)} plus ${waited}`,
+    trace.answer && `${trace.answer} (an answer, not a failure)`,
     trace.traceparent === null ? undefined : `trace ${trace.traceparent.split("-")[1]}`
   ]
   return (
     <div class="whole">
       <p class="soft">{facts.filter((fact) => fact !== undefined).join(" · ")}</p>
       <p>{trace.cause}</p>
+      {age !== undefined && <p>{age}</p>}
       <Waterfall trace={trace} />
     </div>
   )

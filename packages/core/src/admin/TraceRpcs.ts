@@ -32,6 +32,20 @@ export const TraceSpan = Schema.Struct({
 })
 export type TraceSpan = typeof TraceSpan.Type
 
+/** Work for another client that a request waited behind. It covers that client's requests that overlapped the wait. */
+export const TraceNeighbor = Schema.Struct({
+  /** The node that did the work. */
+  node: Schema.Int,
+  /** Null if the node stored the batches as a follower, and their leader cannot name the client. "" if it has no id. */
+  clientId: Schema.NullOr(Schema.String),
+  /** The topic of the greater part of the work, if there is one. */
+  topic: Schema.NullOr(Schema.String),
+  requests: Schema.Number,
+  storedBytes: Schema.Number,
+  readBytes: Schema.Number
+})
+export type TraceNeighbor = typeof TraceNeighbor.Type
+
 export const Trace = Schema.Struct({
   /** Identifies the trace. A node does not reuse an id, even after a restart. */
   id: Schema.String,
@@ -48,10 +62,12 @@ export const Trace = Schema.Struct({
    * gets a second trace, which lasts until the end of that wait.
    */
   durationMs: Schema.Number,
-  /** `durationMs` without the long poll of a fetch. The order `slowest` uses it. */
+  /** `durationMs` without the intended wait: a long poll, or a rebalance's wait for other members. */
   latencyMs: Schema.Number,
   /** Kafka's name for the error code, or null if the request succeeded. */
   error: Schema.NullOr(ErrorName),
+  /** An error code that only answers the request, as when a client asks whether a topic exists. It is no failure. */
+  answer: Schema.optional(ErrorName),
   clientId: Schema.NullOr(Schema.String),
   correlationId: Schema.Int,
   /** The request's topic, if any. If there are several, the last one. */
@@ -60,12 +76,19 @@ export const Trace = Schema.Struct({
   /** The offset after the last record that the request wrote. */
   endOffset: Schema.NullOr(Schema.Number),
   requestBytes: Schema.Int,
+  /**
+   * For Produce, how old the first record of the oldest batch was on arrival. The record's timestamp comes from the
+   * client's clock, or from its application.
+   */
+  recordAgeMs: Schema.optional(Schema.Number),
   /** The first `traceparent` header among the records. It links the request to its producer's trace. */
   traceparent: Schema.NullOr(Schema.String),
   /** A human-readable summary of what took the most time. */
   cause: Schema.String,
   /** The span that `cause` describes. Absent in a trace without measurable latency. */
   causeSpan: Schema.optional(Schema.Struct({ name: Schema.String, node: Schema.Int })),
+  /** The client whose work the request waited behind, if the node's records show one. `cause` names it too. */
+  behind: Schema.optional(TraceNeighbor),
   /** Sorted by start time. */
   spans: Schema.Array(TraceSpan)
 })
@@ -83,12 +106,14 @@ const recent = {
   order: Schema.optional(Schema.Literals(["slowest", "last", "failed"])),
   ...filter,
   /** The maximum age of a request, in milliseconds. */
-  sinceMs: Schema.optional(Schema.Number)
+  sinceMs: Schema.optional(Schema.Number),
+  /** The minimum latency of a request. */
+  slowerThanMs: Schema.optional(Schema.Number)
 }
 
 const followed = {
   ...filter,
-  /** The minimum duration of a request. */
+  /** The minimum latency of a request. */
   slowerThanMs: Schema.optional(Schema.Number)
 }
 
@@ -113,19 +138,40 @@ export const FollowTraces = Rpc.make("FollowTraces", {
   stream: true
 })
 
+/** Requests that a search of one node cannot see, and that could have been in its result. */
+export const TraceGap = Schema.Struct({
+  node: Schema.Int,
+  /**
+   * `dropped`: the node has made room for other requests. `restarted`: it has lost its traces. `expired`: they are over
+   * an hour old. `unknown`: the node's release does not say what it lacks.
+   */
+  reason: lenientLiterals(["dropped", "restarted", "expired", "unknown"]),
+  /** The gap has only requests from before this time, in milliseconds since the Unix epoch. */
+  beforeMs: Schema.Number,
+  /** The gap has no request that was slower than this. Null if there is no such bound. */
+  latencyMsMax: Schema.NullOr(Schema.Number),
+  /** A sentence that describes the gap, with its time in UTC. */
+  problem: Schema.String
+})
+export type TraceGap = typeof TraceGap.Type
+
 export const TracesOfNodes = Schema.Struct({
   traces: Schema.Array(Trace),
+  /** What the nodes that responded can no longer see. Absent in a stream, and if the queried node runs 0.2.0. */
+  gaps: Schema.optional(Schema.Array(TraceGap)),
   /** The nodes that did not respond. Each `problem` is a sentence that names its node. */
   missing: Schema.Array(Schema.Struct({ node: Schema.Int, problem: Schema.String }))
 })
 export type TracesOfNodes = typeof TracesOfNodes.Type
 
-/** Like `traces`, but for all nodes of the cluster. It also names the nodes that did not respond. */
+/** Like `traces`, but for all nodes of the cluster. It also says what the search could not see. */
 export const ClusterTraces = Rpc.make("ClusterTraces", {
   payload: {
     ...recent,
     /** Default: 10. Each node returns at most 200. */
-    limit: Schema.optional(Schema.Int)
+    limit: Schema.optional(Schema.Int),
+    /** Whether to search only this node. */
+    oneNode: Schema.optional(Schema.Boolean)
   },
   success: TracesOfNodes,
   error: InvalidInput

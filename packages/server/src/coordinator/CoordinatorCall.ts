@@ -28,7 +28,7 @@ export class CoordinatorCall<A> implements Holder {
   /** Describes why the state machine has not responded. Set while the state machine delays the response. */
   delayedBy: (() => string | undefined) | undefined
   /** What ended a wait in the state machine. */
-  waitedFor: string | undefined
+  #waitedFor: string | undefined
   readonly #callee: Callee
   readonly #stages: Stages
   readonly #rejection: (errorCode: ErrorCode) => A
@@ -77,6 +77,13 @@ export class CoordinatorCall<A> implements Holder {
     this.#receivedMicros = nowMicros
   }
 
+  /** Records that the state machine has responded after a delay. `waitedFor` is set if it waited for other clients. */
+  delayEnded(waitedFor: string | undefined): void {
+    this.delayedBy = undefined
+    this.#waitedFor = waitedFor
+    if (waitedFor !== undefined) this.#stages.intendedMicros = monotonicMicros() - this.#receivedMicros
+  }
+
   waitsFor(): string | undefined {
     const shardWait = this.#callee.waitsFor()
     if (this.#receivedMicros !== 0) return this.delayedBy?.() ?? shardWait
@@ -104,7 +111,7 @@ export class CoordinatorCall<A> implements Holder {
     const nowMicros = monotonicMicros()
     const beforeMicros = (this.#receivedMicros || nowMicros) - this.#calledMicros
     const afterMicros = nowMicros - this.#calledMicros - beforeMicros
-    if (beforeMicros < LONG_WAIT_MICROS || beforeMicros < afterMicros) return this.waitedFor
+    if (beforeMicros < LONG_WAIT_MICROS || beforeMicros < afterMicros) return this.#waitedFor
     if (this.#ahead === undefined || this.#loadingMicros * 2 > beforeMicros) return `${this.name} was loading its log`
     return `the request was ${behind(this.#ahead)} of ${this.name}, which was busy with earlier work`
   }

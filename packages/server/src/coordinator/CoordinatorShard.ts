@@ -342,8 +342,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
   #endDelay(ask: Ask<Command, Response> | undefined): void {
     if (ask?.call.delayedBy === undefined) return
-    ask.call.delayedBy = undefined
-    ask.call.waitedFor = this.#kind.waitedFor?.(this.#writer!.machine, ask.command)
+    ask.call.delayEnded(this.#kind.waitedFor?.(this.#writer!.machine, ask.command))
   }
 
   #endRound(): Effect.Effect<void> {

@@ -32,9 +32,9 @@ import { RequestStages, Stages } from "../observe/RequestStages.ts"
 import { makeSpans, noSpans, runInSpan, type Spans } from "../observe/Spans.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
 import type { AnyHandler, HotHandler, RequestContext } from "./request/Handler.ts"
+import { outcomeOf } from "./request/Outcome.ts"
 import { requestAttributes } from "./request/RequestAttributes.ts"
 import { bodyOf } from "./request/RequestBody.ts"
-import { firstErrorIn } from "./request/ResponseErrors.ts"
 
 export interface Handlers {
   readonly hot: ReadonlyArray<HotHandler>
@@ -174,12 +174,26 @@ const runHandler = (handler: AnyHandler, request: Request, services: Services): 
       : send(response, encodeResponseFrame(handler.api, version, request.correlationId, response))
   const send = (response: object, frame: ReadonlyArray<Uint8Array>): Effect.Effect<void> => {
     request.respond(frame)
-    const errorCode = firstErrorIn(response)
+    const { errorCode, answerCode, topic } = outcomeOf(request, body, response)
+    request.answerCode = answerCode
+    request.topic = topic
     const now = monotonicMicros()
-    const { calledMicros, returnedMicros, dependency } = stages
+    const { calledMicros, returnedMicros, dependency, intendedMicros } = stages
     measures.rejected(request.apiKey, errorCode)
-    measures.responded(request.apiKey, now - request.receivedAtMicros)
-    recorder.responded(request, now, errorCode, begunMicros, calledMicros, returnedMicros, dependency, 0, -1, -1, -1)
+    measures.responded(request.apiKey, now - request.receivedAtMicros - intendedMicros)
+    recorder.responded(
+      request,
+      now,
+      errorCode,
+      begunMicros,
+      calledMicros,
+      returnedMicros,
+      dependency,
+      intendedMicros,
+      -1,
+      -1,
+      -1
+    )
     return span?.sampled === true ? requestSpans.complete(span) : Effect.void
   }
   const handled = handler.handle(body as never, context)

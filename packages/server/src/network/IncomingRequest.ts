@@ -43,6 +43,10 @@ export class IncomingRequest implements Request {
   readonly receivedAtMicros: number
   stalledMicros = 0
   handling: Handling | undefined = undefined
+  topic: string | null = null
+  readBytes = 0
+  recordAgeMs: number | undefined = undefined
+  answerCode = 0
   private readonly slab: Slab
   private retained = 0
   /** The next request on the same connection. Set only until this request's response is sent. */

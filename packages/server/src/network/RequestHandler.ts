@@ -14,6 +14,7 @@
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context } from "effect"
 import type { Lease } from "../io/net/Slabs.ts"
+import type { RequestFacts } from "../observe/Recorder.ts"
 import type { Handling } from "../observe/Waits.ts"
 
 export type { Lease } from "../io/net/Slabs.ts"
@@ -68,7 +69,7 @@ export interface Connection {
 }
 
 /** One request. It must be ended by exactly one call of `respond`, `respondNothing` or `close`. */
-export interface Request {
+export interface Request extends RequestFacts {
   readonly connection: Connection
   /** The dispatcher replaces the key of a private call with the key under which it is reported (`Api.reportedAs`). */
   apiKey: number

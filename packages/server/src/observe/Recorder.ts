@@ -9,32 +9,58 @@
  * | others | handling started | called the metadata log or a coordinator | got its response | which of the two |
  *
  * One ring buffer holds the newest requests, and another holds this node's writes as a follower. In addition, the
- * slowest and the failed requests of each API and minute are kept for an hour (`Hour`). Callers pass timestamps that
- * they already have. Data that requests share (the WAL block, the acknowledgments of other nodes) is recorded once, and
+ * slowest and the failed requests of each API and minute are kept for an hour (`Hour`), and so is the work that the node
+ * did for its busiest clients (`WorkHistory`). Callers pass timestamps that they already have. Data
+ * that requests share (the WAL block, the acknowledgments of other nodes) is recorded once, and
  * is joined with a row when the row is first read or kept. The result is a `Recorded`, which never changes: every later
  * read returns the same object.
  *
  * `admin/` builds traces and their texts from these rows on demand.
  */
+import { waitsForGroup } from "@chronik-effect/core/admin/ClientFilter.ts"
 import { shortened } from "@chronik-effect/core/base/Printable.ts"
+import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { Context } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Acknowledged, Acknowledgments } from "./Acknowledgments.ts"
 import { CommitHistory } from "./CommitHistory.ts"
+import { type Cut, Hour } from "./Hour.ts"
 import { loopWatch } from "./LoopWatch.ts"
 import { type EntryTimes, MetadataHistory } from "./MetadataHistory.ts"
 import { PAUSE_MICROS_MIN, type Pause, type PauseSource, Pauses } from "./Pauses.ts"
-import { At, COLUMNS, endOf, Hour, latencyMicros, minuteEndOf, Ring, startOf } from "./Rows.ts"
+import { At, COLUMNS, endOf, latencyMicros, minuteEndOf, Ring, startOf } from "./Rows.ts"
 import type { Handling, PastWait, Wait } from "./Waits.ts"
+import { WorkHistory } from "./WorkHistory.ts"
 
 const REQUESTS = 2_048
 const REPLICATED = 4_096
 /** API keys are small numbers. */
 const KEY_MASK = 127
+const WAITS_FOR_GROUP = Array.from({ length: KEY_MASK + 1 }, (_, key) => waitsForGroup(apiName(key)))
 /** The number of recent requests that `newestOf` searches. */
 const SEARCH_BACK_MAX = 1_024
+/** A faster request is kept only if it is among the very slowest of its minute. */
+const SHARED_MICROS_MIN = 5_000
 
-export interface RecordedRequest {
+/**
+ * The requests that are kept for an hour. `slow` has the highest latencies, and `long` the longest durations of the APIs
+ * that wait for a group. `failed` has the first failures, and `answered` the first requests that have an `answerCode`.
+ */
+export type Kept = "slow" | "long" | "failed" | "answered"
+
+/** What a handler has learned about its request. It sets these fields before the request is recorded. */
+export interface RequestFacts {
+  /** The topic of the traced partition, or the unknown topic that the request named. */
+  topic?: string | null
+  /** The bytes of records in the response. */
+  readBytes?: number
+  /** See `At.recordAge`. */
+  recordAgeMs?: number | undefined
+  /** See `At.answerCode`. */
+  answerCode?: number
+}
+
+export interface RecordedRequest extends Readonly<RequestFacts> {
   readonly connection: { readonly id: number }
   readonly apiKey: number
   readonly correlationId: number
@@ -53,7 +79,7 @@ export interface Timed {
   readonly pauses: ReadonlyArray<Pause>
 }
 
-export type RowFilter = (row: Float64Array, clientId: string | null) => boolean
+export type RowFilter = (row: Float64Array, clientId: string | null, topic: string | null) => boolean
 
 /** A request's wait for a metadata change whose entry is known. */
 export interface TracedChange {
@@ -65,6 +91,7 @@ export interface TracedChange {
 /** A request as readers see it. */
 export interface Recorded extends Timed {
   readonly clientId: string | null
+  readonly topic: string | null
   /** The followers that had acknowledged the write when the response was ready, earliest first. */
   readonly acknowledged: ReadonlyArray<Acknowledged>
   /** Whether the times of the write's group commit had been overwritten before the row was first read. */
@@ -97,20 +124,25 @@ export class Recorder {
   /** Whether to record. Only benchmarks turn it off, to measure the overhead. */
   enabled = true
   readonly metadata = new MetadataHistory()
+  readonly work: WorkHistory
+  readonly startedMicros = monotonicMicros()
   readonly #commits = new CommitHistory()
   readonly #pauses: Pauses
   readonly #acknowledgments = new Acknowledgments()
   readonly #requests = new Ring(REQUESTS)
   readonly #clients: Array<string | null> = new Array(REQUESTS).fill(null)
+  readonly #topics: Array<string | null> = new Array(REQUESTS).fill(null)
   readonly #waits: Array<ReadonlyArray<PastWait> | undefined> = new Array(REQUESTS).fill(undefined)
   /** The rows that have been read. An entry is outdated if its sequence number differs from its row's. */
   readonly #recorded: Array<Recorded | undefined> = new Array(REQUESTS).fill(undefined)
-  readonly #hours: Array<Hour<Recorded> | undefined> = new Array(KEY_MASK + 1).fill(undefined)
-  /** Per API, the latency that a request must exceed to be among the slowest of this minute. */
+  /** By API key. */
+  readonly #hours: Record<Kept, Array<Hour<Recorded> | undefined>> = { slow: [], long: [], failed: [], answered: [] }
+  /** Per API, the latency that a request must exceed to have a chance of being kept in this minute. */
   readonly #slowThresholds = new Float64Array(KEY_MASK + 1).fill(-1)
   #minuteEnd = 0
   readonly #replicated = new Ring(REPLICATED)
-  readonly #replicatedHour = new Hour((sequence) => this.#readReplicated(sequence))
+  readonly #replicatedTopics: Array<string> = new Array(REPLICATED).fill("")
+  readonly #replicatedHour = new Hour((sequence) => this.#readReplicated(sequence), SHARED_MICROS_MIN)
   #durableReplicated = 0
   #listeners: ReadonlyArray<Listener> = []
   /** Called for each request that took longer than `slowMicros`. */
@@ -120,6 +152,7 @@ export class Recorder {
   /** `process` has the stalls of the event loop and the garbage collections. */
   constructor(process: PauseSource = loopWatch) {
     this.#pauses = new Pauses(process)
+    this.work = new WorkHistory(process)
   }
 
   /** The number of requests since the start. */
@@ -130,8 +163,7 @@ export class Recorder {
   // --- Recording
 
   /**
-   * Records a completed request. `waitedMicros` is the time that it waited because the client asked for that, as in a
-   * long poll.
+   * Records a completed request. `waitedMicros` is its intended wait (see `At.waited`).
    */
   responded(
     request: RecordedRequest,
@@ -153,7 +185,7 @@ export class Recorder {
     const sequence = ring.count++
     const place = sequence % REQUESTS
     const at = place * COLUMNS
-    const { apiKey, clientId, receivedAtMicros, stalledMicros } = request
+    const { apiKey, clientId, receivedAtMicros, stalledMicros, topic = null, answerCode = 0 } = request
     // The indexes are literals, in the order of `At`, because looking each one up in `At` would double the cost.
     rows[at] = sequence
     rows[at + 1] = apiKey
@@ -172,27 +204,43 @@ export class Recorder {
     rows[at + 14] = endOffset
     rows[at + 15] = address
     rows[at + 16] = stalledMicros
+    rows[at + 17] = waitedMicros
+    rows[at + 18] = request.recordAgeMs ?? Number.NaN
+    rows[at + 19] = answerCode
     // Write the client id only if it has changed, which is rare. That avoids the garbage collector's write barrier.
     if (this.#clients[place] !== clientId) this.#clients[place] = clientId
+    if (this.#topics[place] !== topic) this.#topics[place] = topic
     const waits = request.handling?.pastWaits
     if (this.#waits[place] !== waits) this.#waits[place] = waits
     const micros = respondedMicros - receivedAtMicros + stalledMicros - waitedMicros
-    if (errorCode !== 0 || respondedMicros >= this.#minuteEnd || micros > this.#slowThresholds[apiKey & KEY_MASK]!) {
-      this.#offer(sequence, apiKey & KEY_MASK, micros, errorCode !== 0, respondedMicros)
+    const stored = address < 0 ? 0 : request.end - request.start
+    this.work.served(clientId ?? "", topic, stored, request.readBytes ?? 0, respondedMicros - micros, respondedMicros)
+    if (errorCode !== 0) this.#keep("failed", sequence, -respondedMicros, respondedMicros)
+    else if (answerCode !== 0) this.#keep("answered", sequence, -respondedMicros, respondedMicros)
+    if (respondedMicros >= this.#minuteEnd || micros > this.#slowThresholds[apiKey & KEY_MASK]!) {
+      this.#offer(sequence, apiKey & KEY_MASK, micros, micros + waitedMicros, respondedMicros)
       if (micros > this.slowMicros) this.onSlow?.(this.#read(sequence), micros)
     }
     if (this.#listeners.length > 0) for (const listener of this.#listeners) listener(produced)
   }
 
-  #offer(sequence: number, key: number, micros: number, failed: boolean, nowMicros: number): void {
+  #offer(sequence: number, key: number, micros: number, durationMicros: number, nowMicros: number): void {
     if (nowMicros >= this.#minuteEnd) {
       this.#minuteEnd = minuteEndOf(nowMicros)
       this.#slowThresholds.fill(-1)
     }
-    const hour = this.#hours[key] ?? new Hour(this.#read)
-    this.#hours[key] = hour
-    hour.offer(sequence, micros, failed, nowMicros)
-    this.#slowThresholds[key] = Math.min(hour.slowThreshold, this.slowMicros)
+    const { threshold } = this.#keep("slow", sequence, micros, nowMicros)
+    if (WAITS_FOR_GROUP[key]) this.#keep("long", sequence, durationMicros, nowMicros)
+    else this.#slowThresholds[key] = Math.min(threshold, this.slowMicros)
+  }
+
+  #keep(which: Kept, sequence: number, score: number, nowMicros: number): Hour<Recorded> {
+    const place = sequence % REQUESTS
+    const key = this.#requests.rows[place * COLUMNS + At.apiKey]! & KEY_MASK
+    const hours = this.#hours[which]
+    hours[key] ??= new Hour(this.#read, which === "slow" || which === "long" ? SHARED_MICROS_MIN : -Infinity)
+    hours[key].offer(sequence, score, this.#clients[place] ?? null, this.#topics[place] ?? null, nowMicros)
+    return hours[key]
   }
 
   /** Returns the newest request of a connection. If a wait follows its response, pass it to `released` afterward. */
@@ -217,18 +265,19 @@ export class Recorder {
     row[At.released] = nowMicros
     this.#requests.rows.set(row, (sequence % REQUESTS) * COLUMNS)
     this.#clients[sequence % REQUESTS] = request.clientId
+    this.#topics[sequence % REQUESTS] = request.topic
     this.#recorded[sequence % REQUESTS] = {
       ...request,
       row,
       pauses: this.#pauses.between(startOf(row), nowMicros),
       waits: [...request.waits, { ...wait, fromMicros, toMicros: nowMicros }]
     }
-    this.#offer(sequence, row[At.apiKey]! & KEY_MASK, latencyMicros(row), false, nowMicros)
+    this.#offer(sequence, row[At.apiKey]! & KEY_MASK, latencyMicros(row), nowMicros - startOf(row), nowMicros)
     for (const listener of this.#listeners) listener(undefined, request)
   }
 
   /** Records that a leader's batch is in this follower's log, but not yet on disk. */
-  replicated(logId: number, endOffset: number, bytes: number, address: number, nowMicros: number): void {
+  replicated(logId: number, endOffset: number, bytes: number, address: number, nowMicros: number, topic = ""): void {
     if (!this.enabled) return
     const ring = this.#replicated
     const { rows } = ring
@@ -241,6 +290,7 @@ export class Recorder {
     rows[at + At.logId] = logId
     rows[at + At.endOffset] = endOffset
     rows[at + At.address] = address
+    if (this.#replicatedTopics[sequence % REPLICATED] !== topic) this.#replicatedTopics[sequence % REPLICATED] = topic
     // Watch the event loop during the write. Otherwise a stall of an idle follower would be blamed on its disk.
     loopWatch.touch()
   }
@@ -258,7 +308,10 @@ export class Recorder {
       if (rows[at + At.address]! >= endAddress) break
       rows[at + At.second] = writtenMicros
       rows[at + At.responded] = durableMicros
-      this.#replicatedHour.offer(next, durableMicros - rows[at + At.received]!, false, durableMicros)
+      const receivedMicros = rows[at + At.received]!
+      const topic = this.#replicatedTopics[next % REPLICATED]!
+      this.work.copied(topic, rows[at + At.bytes]!, receivedMicros, durableMicros)
+      this.#replicatedHour.offer(next, durableMicros - receivedMicros, null, topic, durableMicros)
     }
     this.#durableReplicated = next
   }
@@ -295,6 +348,7 @@ export class Recorder {
       row,
       pauses: this.#pauses.between(startOf(row), endOf(row)),
       clientId: clientId && shortened(clientId),
+      topic: this.#topics[place] ?? null,
       acknowledged: isWrite
         ? this.#acknowledgments.of(row[At.logId]!, row[At.endOffset]!, row[At.first]!, endOf(row))
         : [],
@@ -332,16 +386,31 @@ export class Recorder {
     const { rows, count, oldest } = this.#requests
     const out: Array<Recorded> = []
     for (let i = count - 1; i >= Math.max(oldest, count - n); i--) {
-      const at = (i % REQUESTS) * COLUMNS
-      if (isWanted(rows.subarray(at, at + COLUMNS), this.#clients[i % REQUESTS] ?? null)) out.push(this.#read(i))
+      const place = i % REQUESTS
+      const row = rows.subarray(place * COLUMNS, (place + 1) * COLUMNS)
+      if (isWanted(row, this.#clients[place] ?? null, this.#topics[place] ?? null)) out.push(this.#read(i))
     }
     return out
   }
 
+  /** The ring lacks requests that ended before this time. Undefined if it still has all. */
+  get overwrittenUntilMicros(): number | undefined {
+    const { rows, oldest } = this.#requests
+    return oldest === 0 ? undefined : endOf(rows.subarray((oldest % REQUESTS) * COLUMNS))
+  }
+
+  #hoursOf(which: Kept, apiKey: number | undefined): ReadonlyArray<Hour<Recorded> | undefined> {
+    return apiKey === undefined ? this.#hours[which] : [this.#hours[which][apiKey & KEY_MASK]]
+  }
+
   /** Returns the requests kept from the last hour, unordered. Without `apiKey`, it covers all APIs. */
-  kept(which: "slow" | "failed", apiKey?: number, now = monotonicMicros()): ReadonlyArray<Recorded> {
-    const hours = apiKey === undefined ? this.#hours : [this.#hours[apiKey & KEY_MASK]]
-    return hours.flatMap((hour) => hour?.kept(which, now) ?? [])
+  kept(which: Kept, apiKey?: number, now = monotonicMicros()): ReadonlyArray<Recorded> {
+    return this.#hoursOf(which, apiKey).flatMap((hour) => hour?.kept(now) ?? [])
+  }
+
+  /** Returns the minutes of which `kept` lacks requests. The score of a failed or answered request is its negated end. */
+  cuts(which: Kept, apiKey?: number, now = monotonicMicros()): ReadonlyArray<Cut> {
+    return this.#hoursOf(which, apiKey).flatMap((hour) => hour?.cuts(now) ?? [])
   }
 
   /**
@@ -351,7 +420,10 @@ export class Recorder {
   replicatedWrite(logId: number, endOffset: number, byMicros: number): Timed | undefined {
     const isIt = (rows: Float64Array, at: number) =>
       rows[at + At.logId] === logId && rows[at + At.endOffset] === endOffset && rows[at + At.responded]! <= byMicros
-    const kept = this.#replicatedHour.kept("slow", byMicros).findLast(({ row }) => isIt(row, 0))
+    const kept = this.#replicatedHour
+      .kept(byMicros)
+      .filter(({ row }) => isIt(row, 0))
+      .sort((a, b) => b.row[At.sequence]! - a.row[At.sequence]!)[0]
     const { rows, oldest } = this.#replicated
     for (let i = this.#durableReplicated - 1; i >= oldest; i--) {
       if (isIt(rows, (i % REPLICATED) * COLUMNS)) return kept?.row[At.sequence] === i ? kept : this.#readReplicated(i)

@@ -38,6 +38,8 @@ export class Stages implements Handling {
   holder: Holder | undefined
   /** What the request waited for, if the actor knows when it responds. The finished trace shows it. */
   waitedFor: string | undefined
+  /** How long a rebalance made the request wait for the other members of its group. */
+  intendedMicros = 0
   #lastHolder: Holder | undefined
   /** A request can make any number of changes and waits. It keeps the longest change, and the longest wait per stage. */
   #change: MetadataChange | undefined

@@ -215,7 +215,14 @@ export class ReplicaWriter {
     const epoch = partitionLeaderEpoch(data, 0)
     const address = this.#store.append(data, 0, data.length, baseOffset, epoch, writeSequence, isEssential)
     if (address < 0) return false
-    recorder.replicated(this.#store.logId, endOffset, data.length, address, monotonicMicros())
+    recorder.replicated(
+      this.#store.logId,
+      endOffset,
+      data.length,
+      address,
+      monotonicMicros(),
+      this.#store.identity.topic
+    )
     if (producerId(data, 0) !== NO_PRODUCER_ID) {
       this.#store.producers.appended(data, 0, baseOffset, this.#state.nowMillis(), baseOffset < this.#state.copiedBelow)
       this.#state.updateLastStableOffset()

@@ -6,7 +6,7 @@
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { NoResponse } from "@chronik-effect/server/admin/traces/OtherNodes.ts"
-import { requestsOf } from "@chronik-effect/server/admin/traces/TraceHandlers.ts"
+import { requestsOf } from "@chronik-effect/server/admin/traces/Search.ts"
 import { replicaWrite, type Sources, tracesFrom } from "@chronik-effect/server/admin/traces/TraceMaker.ts"
 import { PauseRing } from "@chronik-effect/server/observe/Pauses.ts"
 import { type Recorded, Recorder } from "@chronik-effect/server/observe/Recorder.ts"
@@ -76,6 +76,9 @@ class TracedNodes {
     recorder: this.leader,
     partitionOf: () => undefined,
     isReplicated: () => true,
+    isCurrent: () => false,
+    leadersOf: () => [],
+    hasRestarted: () => false,
     nowMs: () => now / 1_000 + Math.sin(now),
     // The cast narrows the generic result to the only call that the builder makes.
     callNode: ((node, call) =>
@@ -185,7 +188,7 @@ class TracedNodes {
   }
 
   read(order: "slowest" | "last"): ReadonlyArray<Trace> {
-    return this.tracesOf(requestsOf(this.leader, order, undefined, 0))
+    return this.tracesOf(requestsOf(this.leader, { order }, now))
   }
 
   tracesOf(requests: ReadonlyArray<Recorded>): ReadonlyArray<Trace> {

@@ -10,15 +10,16 @@ const MICROS = 1e-6
 export const requestMetrics = (page: MetricPage, measures: MeasureSet): void => {
   page.histograms(
     "chronik_request_duration_seconds",
-    "Time from receiving a complete request until its response is ready, by API. Includes the intentional " +
-      "waits of Fetch and JoinGroup.",
+    "Time from receiving a complete request until its response is ready, by API. Excludes intended " +
+      "waits: long polls, and a rebalance's wait for other members.",
     MICROS,
     measures.requests().map(([key, histogram]) => [{ api: apiName(key) }, histogram] as const)
   )
   page.labelled(
     "chronik_request_errors_total",
     "counter",
-    "Responses with an error, by API and error code. A response with several errors counts once.",
+    "Failed requests, by API and error code. A response with several errors counts once. An error code that only " +
+      "answers a question, such as whether a topic exists, does not count.",
     measures.errors().map(([key, code, count]) => [{ api: apiName(key), error: errorName(code) }, count] as const)
   )
   page.histograms(

@@ -28,6 +28,8 @@ const overlap = (a: TraceSpan, b: TraceSpan): number =>
   Math.max(0, Math.min(a.toMs, b.toMs) - Math.max(a.fromMs, b.fromMs))
 const longest = (spans: ReadonlyArray<TraceSpan>): TraceSpan | undefined =>
   spans.reduce<TraceSpan | undefined>((a, b) => (a === undefined || lengthOf(b) > lengthOf(a) ? b : a), undefined)
+const mainStageOf = (spans: ReadonlyArray<TraceSpan>): TraceSpan | undefined =>
+  longest(spans.filter(({ kind, name }) => kind === "stage" && name !== "wait"))
 const explains = (whole: TraceSpan) => (span: TraceSpan) => overlap(span, whole) > EXPLAINED_SHARE_MIN * lengthOf(whole)
 
 /** Rounds down, so that a cause is never longer than its request. */
@@ -59,11 +61,52 @@ const summaryOf = (span: TraceSpan, spans: ReadonlyArray<TraceSpan>): Cause => {
  * replicas, the cause is the longest span of the follower whose acknowledgment ended the wait.
  */
 export const causeOf = (spans: ReadonlyArray<TraceSpan>, lastFollower: number | undefined): Cause => {
-  const stage = longest(spans.filter(({ kind, name }) => kind === "stage" && name !== "wait"))
+  const stage = mainStageOf(spans)
   if (stage === undefined) return { cause: "No measurable latency" }
   const isForFollower = REMOTE_STAGES.has(stage.name) && stallOf(stage, spans) === undefined
   const follower = spans.filter(({ kind, node }) => kind === "replica" && node === lastFollower)
   const coveredMs = follower.reduce((sum, span) => sum + overlap(span, stage), 0)
   if (!isForFollower || coveredMs <= EXPLAINED_SHARE_MIN * lengthOf(stage)) return summaryOf(stage, spans)
   return summaryOf(longest(follower)!, spans)
+}
+
+/** The stages that wait only for their node's process, and those that also wait for its disk. */
+const PROCESS_STAGES: ReadonlySet<string> = new Set([
+  "unread",
+  "begin",
+  "decide",
+  "validate",
+  "append",
+  "look",
+  "read",
+  "answer"
+])
+const DISK_STAGES: ReadonlySet<string> = new Set(["write", "sync", "mailbox"])
+
+/** Returns the span that a trace's cause describes, if it is a wait for the process or the disk of that span's node. */
+export function causeWaitOf({
+  spans,
+  causeSpan,
+  error
+}: Trace): { readonly span: TraceSpan; readonly isDisk: boolean } | undefined {
+  const named = spans.filter(({ name, node }) => name === causeSpan?.name && node === causeSpan.node)
+  const stage = mainStageOf(spans)
+  // A stall may begin before the stage that it explains, as during a long poll.
+  const withinStage = (one: TraceSpan): TraceSpan =>
+    one.kind === "pause"
+      ? { ...one, fromMs: Math.max(one.fromMs, stage!.fromMs), toMs: Math.min(one.toMs, stage!.toMs) }
+      : one
+  const span = longest(named.map(withinStage))
+  if (span === undefined || error === "REQUEST_TIMED_OUT") return undefined
+  if (span.kind === "pause") return { span, isDisk: false }
+  if (span.name === "mailbox" && !span.text.includes("write-ahead log")) return undefined
+  if (DISK_STAGES.has(span.name)) {
+    const stalls = spans.filter(
+      ({ kind, name, node }) => kind === "pause" && name === "event-loop" && node === span.node
+    )
+    const stalledMs = stalls.reduce((sum, stall) => sum + overlap(stall, span), 0)
+    return { span, isDisk: stalledMs <= EXPLAINED_SHARE_MIN * lengthOf(span) }
+  }
+  const isFollower = span.kind === "replica" && (span.name === "replicate" || span.name === "unexplained")
+  return isFollower || PROCESS_STAGES.has(span.name) ? { span, isDisk: false } : undefined
 }

@@ -1,6 +1,7 @@
 /** The server side of `OtherNodes`. The trace handlers are loaded on the first call. */
 import { Effect } from "effect"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
+import { FlightRecorder } from "../../observe/Recorder.ts"
 import { PeerRpc } from "../../peer/PeerRpc.ts"
 import { makeOwnEntries } from "./OwnEntries.ts"
 import { makeOwnTraffic } from "./OwnTraffic.ts"
@@ -18,6 +19,14 @@ export const serveTraces = Effect.gen(function* () {
   // The first caller's timeout must not fail the load for the others.
   const load = Effect.uninterruptible(cached)
   yield* serve("Traces", (payload) => Effect.flatMap(load, ({ Traces }) => Traces(payload)))
+  yield* serve("SearchTraces", (payload) => Effect.flatMap(load, ({ search }) => search(payload)))
+  const { work } = yield* FlightRecorder
+  yield* serve("NodeWork", ({ intervals }) => {
+    const now = monotonicMicros()
+    return Effect.sync(() =>
+      intervals.map((one) => work.between(now - one.fromAgeMs * 1_000, now - one.toAgeMs * 1_000))
+    )
+  })
   yield* serve("ReplicaWrites", (payload) => Effect.flatMap(load, ({ ReplicaWrites }) => ReplicaWrites(payload)))
   yield* serve("OwnInFlight", (payload) => Effect.flatMap(load, ({ ownInFlight }) => ownInFlight(payload)))
   yield* serve("OwnTraffic", yield* makeOwnTraffic)

@@ -4,67 +4,31 @@
  */
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { isClient, TRACES_MAX } from "@chronik-effect/core/admin/ClientFilter.ts"
+import { TRACES_MAX } from "@chronik-effect/core/admin/ClientFilter.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import { gapsBefore, rankOf } from "@chronik-effect/core/admin/TraceTime.ts"
 import type { PayloadOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Effect, Stream } from "effect"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { followLog } from "../../observe/Following.ts"
-import type { Recorded, Recorder, RowFilter } from "../../observe/Recorder.ts"
-import { At, endOf, latencyMicros, startOf } from "../../observe/Rows.ts"
+import type { RowFilter } from "../../observe/Recorder.ts"
+import { At, endOf } from "../../observe/Rows.ts"
 import { keyOf } from "./ApiFilter.ts"
 import { inFlightHandlers } from "./InFlight.ts"
 import { followNodes, tracesOfNode } from "./RemoteTraces.ts"
+import { filterOf, gapsOf, requestsOf } from "./Search.ts"
 import { replicaWrite, traceMaker } from "./TraceMaker.ts"
 
 const LIMIT = 10
 
 type TracesRequest = Input<"Traces">
 
-/**
- * Returns the slowest requests in the recorder's ring of recent requests. The recorder keeps only a few slow requests
- * per minute beyond that ring, so in a minute with many slow requests the ring may have more.
- */
-const slowestInRing = (recorder: Recorder, isWanted: RowFilter): ReadonlyArray<Recorded> => {
-  const micros: Array<number> = []
-  const measure: RowFilter = (row, client) => {
-    if (isWanted(row, client)) micros.push(latencyMicros(row))
-    return false
-  }
-  recorder.last(recorder.count, measure)
-  const enough = micros.sort((a, b) => b - a)[TRACES_MAX - 1] ?? Number.NEGATIVE_INFINITY
-  return recorder.last(recorder.count, (row, client) => isWanted(row, client) && latencyMicros(row) >= enough)
-}
-
-/** Returns the recorded requests that match, in the given order. */
-export const requestsOf = (
-  recorder: Recorder,
-  order: TracesRequest["order"],
-  key: number | undefined,
-  sinceMicros: number,
-  matches: RowFilter = () => true
-): ReadonlyArray<Recorded> => {
-  const isWanted: RowFilter = (row, client) =>
-    row[At.received]! >= sinceMicros && (key === undefined || row[At.apiKey] === key) && matches(row, client)
-  if (order === "last") return recorder.last(recorder.count, isWanted)
-  const kept = recorder
-    .kept(order === "failed" ? "failed" : "slow", key)
-    .filter(({ row, clientId }) => isWanted(row, clientId))
-  return order === "failed"
-    ? kept.sort((a, b) => startOf(b.row) - startOf(a.row))
-    : [...new Set([...slowestInRing(recorder, isWanted), ...kept])].sort(
-        (a, b) => latencyMicros(b.row) - latencyMicros(a.row)
-      )
-}
-
 /** Casts to a non-empty array: there is one trace per row. */
 const asNonEmpty = (traces: ReadonlyArray<Trace>) => traces as readonly [Trace, ...Array<Trace>]
 
-const sortTraces = (order: TracesRequest["order"], traces: ReadonlyArray<Trace>): ReadonlyArray<Trace> =>
-  traces.toSorted(
-    order === "last" || order === "failed" ? (a, b) => b.atMs - a.atMs : (a, b) => b.latencyMs - a.latencyMs
-  )
+const sortTraces = ({ order = "slowest", api }: TracesRequest, traces: ReadonlyArray<Trace>): ReadonlyArray<Trace> =>
+  traces.toSorted(order === "slowest" ? (a, b) => rankOf(b, api) - rankOf(a, api) : (a, b) => b.atMs - a.atMs)
 
 /** This node's own traces. */
 const ownTraces = Effect.map(traceMaker, ({ sources, tracesOf }) => {
@@ -78,35 +42,21 @@ const ownTraces = Effect.map(traceMaker, ({ sources, tracesOf }) => {
         .slice(0, TRACES_MAX)
         .toReversed()
   })
-  const isOf = (topic: string | undefined, row: Float64Array) =>
-    topic === undefined || (row[At.logId]! >= 0 && sources.partitionOf(row[At.logId]!)?.topic === topic)
-  const filterOf = ({ slowerThanMs = 0, api, topic, clientId }: Input<"FollowTraces">) =>
-    Effect.map(
-      keyOf(api),
-      (key): RowFilter =>
-        (row, client) =>
-          (key === undefined || row[At.apiKey] === key) &&
-          latencyMicros(row) >= slowerThanMs * 1_000 &&
-          isOf(topic, row) &&
-          isClient(clientId, client)
-    )
+  const followedOf = (filter: Input<"FollowTraces">) =>
+    Effect.map(keyOf(filter.api), (key) => filterOf({ ...filter, key }))
   return {
     sources,
-    recent: Effect.fnUntraced(function* ({
-      order,
-      api,
-      topic,
-      clientId,
-      sinceMs = Number.POSITIVE_INFINITY,
-      limit = LIMIT
-    }: TracesRequest) {
-      const matches: RowFilter = (row, client) => isOf(topic, row) && isClient(clientId, client)
-      const rows = requestsOf(recorder, order, yield* keyOf(api), monotonicMicros() - sinceMs * 1_000, matches)
-      return yield* tracesOf(rows.slice(0, Math.min(TRACES_MAX, Math.max(0, limit))))
+    search: Effect.fnUntraced(function* ({ limit = LIMIT, ...request }: TracesRequest) {
+      const search = { ...request, key: yield* keyOf(request.api) }
+      const { node, nowMs, hasRestarted } = sources
+      const nowMicros = monotonicMicros()
+      const gaps = gapsOf(recorder, search, { node, nowMicros, nowMs: nowMs(), hasRestarted: hasRestarted() })
+      const rows = requestsOf(recorder, search, nowMicros)
+      return { traces: yield* tracesOf(rows.slice(0, Math.min(TRACES_MAX, Math.max(0, limit)))), gaps }
     }),
     follow: (filter: Input<"FollowTraces">) =>
       Stream.unwrap(
-        Effect.map(filterOf(filter), (isWanted) =>
+        Effect.map(followedOf(filter), (isWanted) =>
           followLog(logOf(isWanted), recorder.count).pipe(
             Stream.mapArrayEffect((rows) => Effect.map(tracesOf(rows), asNonEmpty))
           )
@@ -116,15 +66,15 @@ const ownTraces = Effect.map(traceMaker, ({ sources, tracesOf }) => {
       { position, followedMs, ...filter }: PayloadOf<"NewTraces">,
       receivedMicros: number
     ) {
-      const isWanted = yield* filterOf(filter)
+      const isWanted = yield* followedOf(filter)
       const { count } = recorder
       // The count starts again when the node restarts.
       const first = position > count ? 0 : position
-      const isNew: RowFilter = (row, client) =>
-        row[At.sequence]! >= first && endOf(row) >= receivedMicros - followedMs * 1_000 && isWanted(row, client)
+      const isNew: RowFilter = (row, client, topic) =>
+        row[At.sequence]! >= first && endOf(row) >= receivedMicros - followedMs * 1_000 && isWanted(row, client, topic)
       // On a busy node, a slow request may have left the ring since the last call.
       const rows = new Set([
-        ...recorder.kept("slow").filter(({ row, clientId }) => isNew(row, clientId)),
+        ...recorder.kept("slow").filter(({ row, clientId, topic }) => isNew(row, clientId, topic)),
         ...recorder.last(count - first, isNew)
       ])
       const ordered = [...rows].sort((a, b) => a.row[At.sequence]! - b.row[At.sequence]!)
@@ -135,32 +85,38 @@ const ownTraces = Effect.map(traceMaker, ({ sources, tracesOf }) => {
 
 export const traceHandlers = Effect.gen(function* () {
   const { image } = yield* MetadataStore
-  const { sources, recent, follow } = yield* ownTraces
+  const { sources, search, follow } = yield* ownTraces
   const { recorder, callNode } = sources
   const others = () => [...image().brokers.keys()].filter((node) => node !== sources.node)
   const withNodes = Effect.fnUntraced(function* (nodes: ReadonlyArray<number>, request: TracesRequest) {
     const [own, found] = yield* Effect.all(
       [
-        recent(request),
-        Effect.forEach(nodes, (node) => tracesOfNode(callNode, node, request), { concurrency: "unbounded" })
+        search(request),
+        Effect.forEach(nodes, (node) => tracesOfNode(sources, node, request), { concurrency: "unbounded" })
       ],
       { concurrency: "unbounded" }
     )
-    const all = sortTraces(request.order, [...own, ...found.flatMap(({ traces }) => traces)])
+    const limit = Math.max(0, request.limit ?? LIMIT)
+    const traces = sortTraces(
+      request,
+      [own, ...found].flatMap(({ traces }) => traces)
+    ).slice(0, limit)
+    const gaps = [own, ...found].flatMap(({ gaps = [] }) => gaps)
     return {
-      traces: all.slice(0, Math.max(0, request.limit ?? LIMIT)),
+      traces,
+      gaps: gapsBefore(gaps, traces[limit - 1], request),
       missing: found.flatMap(({ missing }) => missing)
     }
   })
 
   return {
     Traces: ({ everywhere = false, ...request }: TracesRequest) => {
-      if (!everywhere) return recent(request)
+      if (!everywhere) return Effect.map(search(request), ({ traces }) => traces)
       const live = others().filter((node) => image().brokers.get(node)?.fenced === false)
       return Effect.map(withNodes(live, request), ({ traces }) => traces.slice(0, TRACES_MAX))
     },
     FollowTraces: follow,
-    ClusterTraces: (request: Input<"ClusterTraces">) => withNodes(others(), request),
+    ClusterTraces: ({ oneNode, ...request }: Input<"ClusterTraces">) => withNodes(oneNode ? [] : others(), request),
     FollowClusterTraces: (filter: Input<"FollowTraces">) => followNodes(follow(filter), callNode, others, filter),
     ReplicaWrites: ({ node, writes }: Input<"ReplicaWrites">) =>
       node === sources.node
@@ -173,6 +129,6 @@ export const traceHandlers = Effect.gen(function* () {
 export const peerHandlers = Effect.gen(function* () {
   const { Traces, ReplicaWrites } = yield* traceHandlers
   const { ownInFlight } = yield* inFlightHandlers
-  const { since } = yield* ownTraces
-  return { Traces, ReplicaWrites, ownInFlight, since }
+  const { since, search } = yield* ownTraces
+  return { Traces, ReplicaWrites, ownInFlight, since, search }
 })

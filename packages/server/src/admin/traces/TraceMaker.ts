@@ -6,21 +6,30 @@
  */
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import { startsOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import { Clock, Effect } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { FlightRecorder, type Recorded, type Recorder } from "../../observe/Recorder.ts"
-import { At } from "../../observe/Rows.ts"
+import { At, startOf } from "../../observe/Rows.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { remoteEntriesOf } from "./MetadataTimes.ts"
+import { withNeighbors } from "./Neighbors.ts"
 import { type CallNode, FOLLOWER_TIMEOUT_MS, makeCallNode, microsBefore } from "./OtherNodes.ts"
 import { indexByLogId } from "./PartitionIndex.ts"
 import { type ReplicaPart, type TraceSources, traceOf } from "./TraceBuilder.ts"
 
 export interface Sources extends TraceSources {
   readonly callNode: CallNode
+  /** Whether a node's release has the calls `SearchTraces` and `NodeWork`. */
+  readonly isCurrent: (node: number) => boolean
+  readonly leadersOf: (topic: string) => ReadonlyArray<number>
+  readonly hasRestarted: () => boolean
 }
+
+/** The newest data format of the first release that has these calls. */
+const WORK_FORMAT = 21
 
 type Write = Input<"ReplicaWrites">["writes"][number]
 
@@ -81,12 +90,16 @@ export const tracesFrom = Effect.fnUntraced(function* (
     [partsOf(unbuilt, sources.callNode), remoteEntriesOf(unbuilt, sources.node, sources.callNode)],
     { concurrency: "unbounded" }
   )
-  return requests.map((request) => {
-    // Another call may have built the trace while this one waited for the followers.
-    return built.getOrInsertComputed(request, () =>
-      traceOf(request, parts.get(request) ?? [], sources, entries.get(request))
-    )
-  })
+  const traces = yield* withNeighbors(
+    sources,
+    unbuilt.map((request) => ({
+      trace: traceOf(request, parts.get(request) ?? [], sources, entries.get(request)),
+      startMicros: startOf(request.row)
+    }))
+  )
+  // Another call may have built a trace while this one waited for the other nodes.
+  for (const [i, request] of unbuilt.entries()) built.getOrInsert(request, traces[i]!)
+  return requests.map((request) => built.get(request)!)
 })
 
 export const traceMaker = Effect.gen(function* () {
@@ -101,7 +114,20 @@ export const traceMaker = Effect.gen(function* () {
     isReplicated: ({ topicId, partition }) =>
       (image().topicById(topicId)?.partitions[partition]?.replicas.length ?? 0) > 1,
     nowMs: () => clock.currentTimeMillisUnsafe(),
-    callNode: yield* makeCallNode
+    callNode: yield* makeCallNode,
+    isCurrent: (other) => (image().brokers.get(other)?.newestFormat ?? 0) >= WORK_FORMAT,
+    leadersOf: (topic) =>
+      [
+        ...new Set(
+          image()
+            .topic(topic)
+            ?.partitions.map(({ leader }) => leader)
+        )
+      ].filter((id) => id >= 0),
+    hasRestarted: () => {
+      const own = image().brokers.get(node)
+      return own === undefined || startsOf(own.incarnation) > 1
+    }
   }
   return { sources, tracesOf: (requests: ReadonlyArray<Recorded>) => tracesFrom(sources, requests) }
 })

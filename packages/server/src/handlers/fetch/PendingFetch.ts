@@ -244,7 +244,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     if (!this.#request.connection.isOpen) return this.abandon()
     const { quotas } = this.#services
     const pauseMs = quotas.active.fetch ? quotas.fetchThrottleMs(this.#request) : 0
-    if (pauseMs > 0) return this.#respondThrottled(pauseMs)
+    if (pauseMs > 0) return this.#respondThrottled(pauseMs, undefined)
     const { catchUp } = this.#services
     const reads = this.#read()
     if (catchUp === undefined || !reads.some(({ errorCode }) => isUnknownTopic(errorCode)))
@@ -423,6 +423,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   #record(now: number, errorCode: ErrorCode, partition: Partition | undefined): void {
     const [delayed, found] = [this.#delayedMicros, this.#foundMicros]
     const logId = partition === undefined ? -1 : partition.logId
+    this.#request.topic = partition === undefined ? null : partition.topic
     this.#services.recorder.responded(
       this.#request,
       now,
@@ -442,20 +443,21 @@ export class PendingFetch implements EndOfTickTask, Handling {
     const { measures } = this.#services
     const now = monotonicMicros()
     this.#context.release()
+    this.#request.readBytes = bytes
     this.#record(now, errorCode, partition)
-    measures.responded(FetchApi.key, now - this.#request.receivedAtMicros)
+    measures.responded(FetchApi.key, now - this.#request.receivedAtMicros - (this.#foundMicros - this.#delayedMicros))
     measures.rejected(FetchApi.key, errorCode)
     measures.fetched(bytes, this.#delayedMicros === 0 ? 0 : now - this.#delayedMicros)
   }
 
   /** Sends an empty response that tells the client to retry after `pauseMs`. */
-  #respondThrottled(pauseMs: number): void {
+  #respondThrottled(pauseMs: number, partition: Partition | undefined): void {
     const { apiVersion, correlationId } = this.#request
     const { sessionId, incremental } = this.#context
     this.#end()
     this.#context.release()
     this.#services.sessions.drop(this.#context)
-    this.#record(monotonicMicros(), ErrorCode.NONE, undefined)
+    this.#record(monotonicMicros(), ErrorCode.NONE, partition)
     const response = { sessionId: incremental ? sessionId : 0, throttleTimeMs: pauseMs, responses: [] }
     this.#request.respond(encodeResponseFrame(FetchApi, apiVersion, correlationId, response))
   }
@@ -486,7 +488,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     const pauseMs = quotas.active.fetch ? this.#throttleMs(reads) : 0
     if (pauseMs > 0) {
       releaseReads(reads)
-      return this.#respondThrottled(pauseMs)
+      return this.#respondThrottled(pauseMs, reads[0]?.partition)
     }
     const request = this.#request
     const leaders =

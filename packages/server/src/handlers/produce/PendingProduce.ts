@@ -4,6 +4,7 @@
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { shortened } from "@chronik-effect/core/base/Printable.ts"
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -15,6 +16,7 @@ import {
   type ProduceRequest,
   type ProduceResponse
 } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { baseTimestamp, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import type { Deadline } from "../../actor/Deadlines.ts"
 import type { VerificationResult } from "../../coordinator/TransactionVerification.ts"
@@ -101,6 +103,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
   readonly #transactionalId: string | null
   readonly #timeoutMs: number
   #nowMillis = 0
+  #arrivedMillis = 0
   /**
    * The batches that wait, in order. It is set from the first suspension until all are submitted, and the request
    * retains its bytes and holds its connection for that time.
@@ -182,7 +185,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
       this.#rejection = writeAccessCheck(access, this.#request.connection, body, this.#request.apiVersion >= IDS_FROM)
     if (quotas.active.produce)
       this.#throttleMs = quotas.produced(this.#request, this.#request.end - this.#request.start)
-    this.#nowMillis = this.#services.nowMillis()
+    this.#arrivedMillis = this.#nowMillis = this.#services.nowMillis()
     if (this.#transactionalId !== null) this.#verifyTransaction(this.#transactionalId, body)
     this.#topics = body.topicData.map((topic) => ({
       name: topic.name,
@@ -280,6 +283,11 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     return this.#rejection === undefined ? ErrorCode.NONE : this.#rejection({ topic, topicId })
   }
 
+  #nameOf(name: string, topicId: string): string | null {
+    if (this.#request.apiVersion < IDS_FROM) return shortened(name)
+    return this.#services.image().topicById(topicId)?.name ?? null
+  }
+
   #partition(
     name: string,
     topicId: string,
@@ -288,8 +296,12 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     response: PartitionResponse
   ): void {
     const rejected = this.#accessError(name, topicId)
-    if (rejected !== ErrorCode.NONE) return this.#reject(response, rejected)
+    if (rejected !== ErrorCode.NONE) {
+      this.#request.topic = this.#nameOf(name, topicId)
+      return this.#reject(response, rejected)
+    }
     const partition = this.#find(name, topicId, index)
+    this.#request.topic = typeof partition === "number" ? this.#nameOf(name, topicId) : partition.topic
     if (typeof partition === "number") {
       const { early, image } = this.#services
       const topic = this.#request.apiVersion >= IDS_FROM ? topicId : (image().topic(name)?.topicId ?? name)
@@ -306,6 +318,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
 
   #validate(partition: Partition, records: Uint8Array | null, response: PartitionResponse): void {
     const { apiVersion } = this.#request
+    if (records !== null) this.#noteAge(records)
     const accepted = acceptBatch(records, partition.settings, apiVersion, this.#nowMillis, this.#transactionalId, this)
     if (!(accepted instanceof Uint8Array) && "kind" in accepted) {
       this.#suspend()
@@ -318,6 +331,14 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     if (this.inlineBytes > 0 || this.#phase === "suspended") return
     this.#suspend()
     afterNextPoll(() => this.#afterWait())
+  }
+
+  /** Notes the age of the request's oldest batch. Validation may replace the producer's timestamps, so this comes first. */
+  #noteAge(batch: Uint8Array): void {
+    const timestamp = batch.length < HEADER_BYTES ? -1 : baseTimestamp(batch, 0)
+    if (timestamp < 0) return
+    const ageMs = Math.round(this.#arrivedMillis - timestamp)
+    this.#request.recordAgeMs = Math.max(ageMs, this.#request.recordAgeMs ?? ageMs)
   }
 
   #validated(partition: Partition, response: PartitionResponse, accepted: Uint8Array | RejectedBatch): void {
@@ -505,6 +526,8 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     const { recorder, measures } = this.#services
     const last = this.#traced
     if (last !== undefined && last.queuedMicros !== 0) this.#waits.dequeued(last)
+    const partition = this.#waits.partitionOf(last)
+    if (partition !== undefined) this.#request.topic = partition.topic
     // Pass only the WAL address. The flight recorder looks up the WAL block later, when the trace is requested.
     recorder.responded(
       this.#request,
@@ -515,7 +538,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
       0,
       last === undefined || last.endOffset < 0 || this.#acks === 0 ? 0 : doneMicros,
       0,
-      this.#waits.logIdOf(last),
+      partition === undefined ? -1 : partition.logId,
       last === undefined ? -1 : last.endOffset,
       last === undefined ? -1 : last.address,
       this.#topics

@@ -100,21 +100,17 @@ export class ProduceWaits implements Handling {
     const { queuedMicros, queuedFor, appendedMicros } = append
     this.#add({
       stage: "mailbox",
-      by: this.#partitionOf(append)?.name ?? "partition",
+      by: this.partitionOf(append)?.name ?? "partition",
       text: queuedFor === undefined ? "Partition mailbox" : QUEUE_REASONS[queuedFor],
       fromMicros: queuedMicros,
       ...(appendedMicros === 0 ? {} : { toMicros: appendedMicros })
     })
   }
 
-  /** Returns the log id of an append's partition, or -1. An append knows it only if it was written. */
-  logIdOf(append: Append | undefined): number {
-    if (append === undefined) return -1
-    return append.address >= 0 ? append.logId : (this.#partitionOf(append)?.logId ?? -1)
-  }
-
-  #partitionOf(append: Append): Partition | undefined {
-    return this.#oldest((other) => other === append)?.partition
+  partitionOf(append: Append | undefined): Partition | undefined {
+    let one = this.#submitted
+    while (one !== undefined && one.append !== append) one = one.next
+    return one?.partition
   }
 
   awaitedPartition(): Partition | undefined {

@@ -174,6 +174,7 @@ const makeResponder = Effect.fnUntraced(function* <Res extends ShareAcknowledgeR
       if (source === undefined) continue
       source.readBytes += size
       logId = source.logId
+      request.topic = source.topic
     }
     const response = {
       throttleTimeMs: Math.max(
@@ -188,9 +189,10 @@ const makeResponder = Effect.fnUntraced(function* <Res extends ShareAcknowledgeR
     }
     const now = monotonicMicros()
     const waitedMicros = Math.max(0, polledMicros - request.receivedAtMicros)
-    measures.responded(api.key, now - request.receivedAtMicros)
+    measures.responded(api.key, now - request.receivedAtMicros - waitedMicros)
     measures.rejected(api.key, errorCode)
     measures.fetchedBytes += bytes
+    request.readBytes = bytes
     recorder.responded(request, now, errorCode, 0, polledMicros, 0, 0, waitedMicros, logId, -1, -1)
     request.respond(encodeResponseFrame(api as Api, request.apiVersion, request.correlationId, response), [])
   }

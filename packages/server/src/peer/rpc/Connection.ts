@@ -159,6 +159,8 @@ export const acceptConnection = (
     ReplicaWrites: to("ReplicaWrites"),
     OwnInFlight: to("OwnInFlight"),
     NewTraces: to("NewTraces"),
+    SearchTraces: to("SearchTraces"),
+    NodeWork: to("NodeWork"),
     MetadataTimes: to("MetadataTimes"),
     OwnTraffic: to("OwnTraffic"),
     CheckAccessChanges: to("CheckAccessChanges"),

@@ -24,6 +24,8 @@ const FIBERS = {
   ReplicaWrites: TRACES,
   OwnInFlight: TRACES,
   NewTraces: TRACES,
+  SearchTraces: TRACES,
+  NodeWork: TRACES,
   MetadataTimes: TRACES,
   OwnTraffic: { name: "throughput request", part: "admin", waits: {} },
   CheckAccessChanges: { name: "revocation request", part: "peers", waits: {} },
