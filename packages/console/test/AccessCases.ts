@@ -45,8 +45,7 @@ async function managesAcls(session: Session): Promise<void> {
   await dialog.getByLabel("Principal").fill("User:alice")
   await dialog.getByLabel("Resource").selectOption("subject")
   await dialog.getByLabel("Operation").selectOption("write")
-  await dialog.getByLabel("Name").fill("orders-")
-  await dialog.getByLabel("Pattern").selectOption("prefixed")
+  await dialog.getByLabel("Name").fill("orders-*")
   await submit(session)
   const alice = ["User:alice", "allow", "write", "subject", "orders-", "prefixed", "*"]
   await session.expectTexts("tbody td:not(.actions)", [

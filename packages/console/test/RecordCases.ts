@@ -113,7 +113,7 @@ async function exportsRecords(session: Session): Promise<void> {
   // In live mode, the export completes the truncated values of the list.
   await page.getByLabel("Start position").selectOption("live")
   await page.getByRole("button", { name: "Export" }).click()
-  await page.getByText("Exports the 5 records in the list.").waitFor()
+  await page.getByText("Exports all records in the topic.").waitFor()
   const lines = (await exported(session, "exact")).trimEnd().split("\n")
   const values = lines.map((line) => recordOfJson(Buffer.from(line), (reason) => new Error(reason)).value ?? [])
   const expected = [EXACT, MARKUP, "", LARGE_BYTES, LARGE_TEXT]

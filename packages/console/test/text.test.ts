@@ -46,6 +46,13 @@ it("keeps text as text in CSV", () => {
   for (const text of ["=1+1", "+1", "-1", "@a", " =1", "\tx", "007", "1e5", "1-2", "10.10", "1234567890123456789"]) {
     expect(csvLine([text])).toBe(`"'${text}"\r\n`)
   }
+  for (const text of ["TRUE", "false", "DEC-24", "SEPT2", "May 5", "12:30 PM", "#N/A", "5 Jan", "€5", "(1)", "'a"]) {
+    expect(csvLine([text])).toBe(`"'${text}"\r\n`)
+  }
+  for (const text of ["order-7", "market", "Zoë", "0x00ff", "[1]", "550e8400-e29b-41d4-a716-446655440000"]) {
+    expect(csvLine([text])).toBe(`"${text}"\r\n`)
+  }
+  expect(csvLine([new Date(0), new Date(9e15)])).toBe('"1970-01-01T00:00:00.000Z",\r\n')
   expect(csvLine([-1, null, "", "42", 'a,"b"\nc'])).toBe('-1,,"","42","a,""b""\nc"\r\n')
 })
 
@@ -85,6 +92,8 @@ describe("filters", () => {
     ["value.missing <= 0", false],
     ["value.tags >= 0", false],
     ["value.tags contains 2", false],
+    ['value contains "x and" and value["a b"] contains "x and" and value contains "tags" and value contains 42', true],
+    ['value contains "absent" or value["a b"] contains "tags"', false],
     ["value.n == 1 or value.n == 2 or value.n == 10.1", true],
     ["value.n == 1 or value.n == 2", false],
     ["value.ok == true or value.n == 1 and value.n == 2", true],

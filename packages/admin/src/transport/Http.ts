@@ -8,6 +8,7 @@ import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { LOGIN_HEADER } from "@chronik-effect/core/admin/Headers.ts"
 import { mismatch } from "@chronik-effect/core/base/Arguments.ts"
 import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
+import { passwordHeader } from "@chronik-effect/core/security/PasswordHeader.ts"
 import { probePort } from "@chronik-effect/platform/net/PortProbe.ts"
 import * as Effect from "effect/Effect"
 import * as FetchHttpClient from "effect/http/FetchHttpClient"
@@ -52,8 +53,7 @@ export const isUser = ({ key, user, password }: AdminOptions): boolean =>
 const keyOf = (options: AdminOptions): string | undefined =>
   isUser(options) ? undefined : (options.key ?? variable("CHRONIK_ADMIN_KEY"))
 
-const basicOf = ({ user, password }: AdminOptions): string =>
-  `Basic ${new TextEncoder().encode(`${user}:${password}`).toBase64()}`
+const authorizationOf = ({ user = "", password = "" }: AdminOptions): string => passwordHeader(user, password)
 
 /** Fails rather than send a given key to a dev cluster, because that key may belong to another node. */
 const addressOf = Effect.fnUntraced(function* (options: AdminOptions) {
@@ -232,7 +232,7 @@ export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClie
       const client = HttpClient.mapRequest(http, (request) => {
         const located = HttpClientRequest.setUrl(request, `${target?.url ?? url}/rpc`)
         if (isUser(options))
-          return HttpClientRequest.setHeaders(located, { authorization: basicOf(options), [LOGIN_HEADER]: "1" })
+          return HttpClientRequest.setHeaders(located, { authorization: authorizationOf(options), [LOGIN_HEADER]: "1" })
         return target === undefined ? located : HttpClientRequest.bearerToken(located, target.key)
       })
       return HttpClient.transformResponse(client, Effect.flatMap(failIfRejected(url)))

@@ -4,6 +4,7 @@
  */
 
 import { basicAuthorization, parseRegistryUrls } from "@chronik-effect/client/registry/HttpTransport.ts"
+import { passwordHeader } from "@chronik-effect/core/security/PasswordHeader.ts"
 import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Parsed } from "../args/Command.ts"
@@ -97,5 +98,5 @@ export function discoveredAuthorization(
   const isExposed = own === undefined && login?.mechanism === "PLAIN" && access.tls === undefined
   const isTrusted = (url: URL) =>
     isOnHost(url, brokerHost) && (url.protocol === "https:" || LOOPBACK.test(hostOf(url)) || isExposed)
-  return urls.every(isTrusted) ? (own ?? (login && basicAuthorization(`${login.user}:${login.password}`))) : undefined
+  return urls.every(isTrusted) ? (own ?? (login && passwordHeader(login.user, login.password))) : undefined
 }

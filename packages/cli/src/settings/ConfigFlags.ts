@@ -1,5 +1,7 @@
 /** Reads the flags that describe a topic: its counts and its configs. */
+
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { configPairOf } from "@chronik-effect/core/text/Pair.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
@@ -14,11 +16,11 @@ export function optionalInt(parsed: Parsed, name: string, max: number, what: str
 export function typedPairs(parsed: Parsed, name: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>()
   for (const text of parsed.flags.get(name) ?? []) {
-    const equals = text.indexOf("=")
-    if (equals <= 0) throw usage(`--${name} must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
-    const config = text.slice(0, equals).trim()
+    const pair = configPairOf(text)
+    if (pair === undefined) throw usage(`--${name} must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
+    const [config, value] = pair
     if (found.has(config)) warn(`--${name} sets ${config} more than once. The last value is used.`)
-    found.set(config, text.slice(equals + 1).trim())
+    found.set(config, value)
   }
   return found
 }

@@ -159,8 +159,9 @@ export function deleteRecordsBelow(
     return partitions.map(({ partitionIndex: partition, offset }) => {
       const row = rows.get(partition)
       const what = `Deleting records of ${topic}-${partition} below ${offset}`
+      const why = row?.errorCode === ErrorCode.POLICY_VIOLATION ? 'the topic\'s cleanup.policy lacks "delete"' : null
       if (row?.errorCode !== ErrorCode.NONE)
-        return brokerError(row?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, what, null, [onTopic("DELETE", topic)])
+        return brokerError(row?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, what, why, [onTopic("DELETE", topic)])
       onDeleted?.(partition)
       return row.lowWatermark
     })

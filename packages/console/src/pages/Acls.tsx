@@ -1,10 +1,14 @@
 /** The ACLs page: a searchable list of ACLs, with dialogs to create and delete one. */
 
+import { CLUSTER_NAME, PatternType, WILDCARD_PRINCIPAL } from "@chronik-effect/core/security/Acl.ts"
+import { fullPrincipal, patternOf } from "@chronik-effect/core/security/AclText.ts"
+import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import { useState } from "preact/hooks"
 import { useAllowed } from "../api/Allowed.ts"
 import type { Payload, Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
 import { plural } from "../model/Format.ts"
+import { hrefOf } from "../model/Route.ts"
 import { Bar, ChoiceField, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { type Order, useOrder } from "../parts/Order.ts"
@@ -12,16 +16,14 @@ import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { More, PAGE_SIZE, RowButton, Table } from "../parts/Table.tsx"
 
 const POLL_MS = 5_000
-/** The ACL of a subject is a topic ACL whose name has this prefix. */
-const SUBJECTS = "/subjects/"
 
 type Acl = Success<"Acls">[number]
 type AclAsked = Payload<"CreateAcls">["acls"][number]
 
 function resourceOf({ resourceType, resourceName, patternType }: Acl): readonly [type: string, name: string] {
-  if (resourceType !== "topic" || !resourceName.startsWith(SUBJECTS)) return [resourceType, resourceName]
-  const isAll = resourceName === SUBJECTS && patternType === "prefixed"
-  return ["subject", isAll ? "(all)" : resourceName.slice(SUBJECTS.length)]
+  if (resourceType !== "topic" || !resourceName.startsWith(SUBJECT_PREFIX)) return [resourceType, resourceName]
+  const isAll = resourceName === SUBJECT_PREFIX && patternType === "prefixed"
+  return ["subject", isAll ? "(all)" : resourceName.slice(SUBJECT_PREFIX.length)]
 }
 
 /** Describes an ACL in one line. The list is sorted and searched by this text. */
@@ -40,14 +42,16 @@ const KEYS: Order<Acl>["keys"] = {
 
 export function AclsPage({ principal = "" }: { readonly principal?: string | undefined }) {
   const { value, error, refresh } = useCall("Acls", {}, POLL_MS)
-  const [search, setSearch] = useState(principal)
+  const [search, setSearch] = useState("")
   const [limit, setLimit] = useState(PAGE_SIZE)
   const [open, setOpen] = useState<"new" | Acl | undefined>(undefined)
   const found = value
-    ?.map((acl) => [textOf(acl), acl] as const)
-    .filter(([text]) => text.toLowerCase().includes(search.toLowerCase()))
+    ?.filter((acl) => principal === "" || acl.principal === principal || acl.principal === WILDCARD_PRINCIPAL)
+    .map((acl) => [textOf(acl), acl] as const)
+    .filter(([text]) => text.toLowerCase().includes(search.trim().toLowerCase()))
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([, acl]) => acl)
+  const none = principal === "" ? "No ACLs yet." : `No ACL applies to ${principal}.`
   const may = useAllowed("cluster")
   const order = useOrder(KEYS)
   const close = () => {
@@ -57,7 +61,14 @@ export function AclsPage({ principal = "" }: { readonly principal?: string | und
   return (
     <>
       <header class="line">
-        <h1>ACLs</h1>
+        <div>
+          <h1>ACLs</h1>
+          {principal !== "" && (
+            <p class="soft">
+              The ACLs of <code>{principal}</code>, and those for all users. <a href={hrefOf("acls")}>Show all</a>
+            </p>
+          )}
+        </div>
         {may("CreateAcls") && (
           <button type="button" class="main" disabled={value === undefined} onClick={() => setOpen("new")}>
             New ACL
@@ -79,7 +90,7 @@ export function AclsPage({ principal = "" }: { readonly principal?: string | und
         </>
       )}
       {found === undefined && error === undefined && <Waiting />}
-      {found?.length === 0 && <Empty>{search === "" ? "No ACLs yet." : `No ACL contains “${search}”.`}</Empty>}
+      {found?.length === 0 && <Empty>{search === "" ? none : `No ACL contains “${search}”.`}</Empty>}
       {found !== undefined && found.length > 0 && (
         <Table columns={[...Object.keys(KEYS), ""]} order={order}>
           {order
@@ -91,7 +102,7 @@ export function AclsPage({ principal = "" }: { readonly principal?: string | und
         </Table>
       )}
       <More leftOut={(found?.length ?? 0) - limit} onMore={() => setLimit(limit * 5)} />
-      {open === "new" && <NewAcl onClose={close} />}
+      {open === "new" && <NewAcl initial={principal} onClose={close} />}
       {typeof open === "object" && <DeleteAcl acl={open} onClose={close} />}
     </>
   )
@@ -140,28 +151,30 @@ const OPERATIONS = {
 } as const satisfies Record<string, ReadonlyArray<AclAsked["operation"]>>
 
 type Resource = keyof typeof OPERATIONS
-type Pattern = "literal" | "prefixed"
 
 const optionsOf = <A extends string>(values: ReadonlyArray<A>) => values.map((value) => [value, value] as const)
 
-function patternOf(resource: Resource, name: string, patternType: Pattern) {
-  if (resource === "cluster") return { resourceType: resource, resourceName: "kafka-cluster" }
-  if (resource !== "subject") return { resourceType: resource, resourceName: name, patternType }
-  // The literal `*` is a wildcard only as a whole name, so all subjects are the empty prefix.
-  return name === "*" && patternType === "literal"
-    ? ({ resourceType: "topic", resourceName: SUBJECTS, patternType: "prefixed" } as const)
-    : ({ resourceType: "topic", resourceName: SUBJECTS + name, patternType } as const)
+function aclResourceOf(
+  resource: Resource,
+  name: string
+): Pick<AclAsked, "resourceType" | "resourceName" | "patternType"> {
+  if (resource === "cluster") return { resourceType: resource, resourceName: CLUSTER_NAME }
+  const { resourceName, patternType } = patternOf(resource === "subject" ? SUBJECT_PREFIX + name : name)
+  return {
+    resourceType: resource === "subject" ? "topic" : resource,
+    resourceName,
+    patternType: patternType === PatternType.PREFIXED ? "prefixed" : "literal"
+  }
 }
 
-function NewAcl({ onClose }: { readonly onClose: () => void }) {
-  const [principal, setPrincipal] = useState("")
+function NewAcl({ initial, onClose }: { readonly initial: string; readonly onClose: () => void }) {
+  const [principal, setPrincipal] = useState(initial)
   const [host, setHost] = useState("*")
   const [resource, setResource] = useState<Resource>("topic")
   const [name, setName] = useState("")
-  const [pattern, setPattern] = useState<Pattern>("literal")
   const [permission, setPermission] = useState<"allow" | "deny">("allow")
   const [operation, setOperation] = useState<AclAsked["operation"]>("read")
-  const acl = { principal, host, permission, operation, ...patternOf(resource, name, pattern) }
+  const acl = { principal: fullPrincipal(principal), host, permission, operation, ...aclResourceOf(resource, name) }
   const isComplete = principal !== "" && (name !== "" || resource === "cluster")
   const choose = (next: Resource) => {
     setResource(next)
@@ -178,20 +191,12 @@ function NewAcl({ onClose }: { readonly onClose: () => void }) {
       onClose={onClose}
     >
       <div class="pair">
-        <Field label="Principal" value={principal} onValue={setPrincipal} hint="User:alice" isFirst />
+        <Field label="Principal" value={principal} onValue={setPrincipal} hint="alice, or User:alice" isFirst />
         <Field label="Host" value={host} onValue={setHost} />
         <ChoiceField label="Resource" value={resource} options={resources} onValue={choose} />
         <ChoiceField label="Operation" value={operation} options={operations} onValue={setOperation} />
         {resource !== "cluster" && (
-          <>
-            <Field label="Name" value={name} onValue={setName} hint="* for all" />
-            <ChoiceField
-              label="Pattern"
-              value={pattern}
-              options={optionsOf<Pattern>(["literal", "prefixed"])}
-              onValue={setPattern}
-            />
-          </>
+          <Field label="Name" value={name} onValue={setName} hint="orders, a prefix such as orders-*, or *" />
         )}
         <ChoiceField
           label="Permission"

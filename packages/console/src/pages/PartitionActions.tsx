@@ -4,7 +4,7 @@ import { useState } from "preact/hooks"
 import type { May } from "../api/Allowed.ts"
 import type { Success } from "../api/Calls.ts"
 import { Bar, ChoiceField, Field } from "../parts/Fields.tsx"
-import { PlanDialog } from "../parts/PlanDialog.tsx"
+import { PlanDialog, usePlan } from "../parts/PlanDialog.tsx"
 
 interface Props {
   readonly view: Success<"Topic">
@@ -63,7 +63,22 @@ const SCOPES = [
 /** The plan replaces this offset with the partition's present end, so that later records stay. */
 const END = -1
 
-function DeleteRecords({ view: { topic, partitions }, onDone }: Props) {
+/** Asks the node whether the topic's cleanup policy forbids every deletion, before the user fills in the form. */
+function useRejection({ topic, cleanupPolicy }: Props["view"]): {
+  readonly isKnown: boolean
+  readonly why?: string | undefined
+} {
+  const isCompacted = cleanupPolicy?.includes("compact") === true
+  const { plan, error } = usePlan("Plan", isCompacted ? { call: "deleteRecords", topic, partition: 0 } : undefined, 0)
+  return {
+    isKnown: !isCompacted || (plan ?? error) !== undefined,
+    why: plan?.findings?.find(({ reason }) => reason._tag === "deletion-forbidden")?.message
+  }
+}
+
+function DeleteRecords({ view, onDone }: Props) {
+  const { topic, partitions } = view
+  const { isKnown, why } = useRejection(view)
   const [scope, setScope] = useState<(typeof SCOPES)[number][0]>("before")
   const [partition, setPartition] = useState(partitions.length === 1 ? "0" : "")
   const [offset, setOffset] = useState("")
@@ -77,7 +92,7 @@ function DeleteRecords({ view: { topic, partitions }, onDone }: Props) {
     <PlanDialog
       title={`Delete records of ${topic}`}
       action="Delete permanently"
-      change={isComplete ? { call: "deleteRecords", topic, offsets } : undefined}
+      change={isComplete && isKnown && why === undefined ? { call: "deleteRecords", topic, offsets } : undefined}
       onClose={onDone}
     >
       <ChoiceField label="Records to delete" value={scope} options={SCOPES} onValue={setScope} />
@@ -87,6 +102,11 @@ function DeleteRecords({ view: { topic, partitions }, onDone }: Props) {
         )}
         {scope === "before" && <Field label="Before offset" type="number" value={offset} onValue={setOffset} />}
       </div>
+      {why !== undefined && (
+        <p class="problem" role="alert">
+          {why} Add "delete" to it on the configs tab, or open a record and click Delete key.
+        </p>
+      )}
     </PlanDialog>
   )
 }

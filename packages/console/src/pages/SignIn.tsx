@@ -1,4 +1,5 @@
 /** The sign-in page, for a user of the broker or the admin key. */
+import { passwordHeader } from "@chronik-effect/core/security/PasswordHeader.ts"
 import type { ComponentChildren } from "preact"
 import { useEffect, useState } from "preact/hooks"
 import { forgetCredentials, hasCredentials, signIn } from "../api/Calls.ts"
@@ -6,7 +7,7 @@ import { useAction } from "../api/Hooks.ts"
 import { Field } from "../parts/Fields.tsx"
 import { Problem } from "../parts/Notes.tsx"
 
-/** Returns the UTF-8 bytes as characters, because neither `btoa` nor a header accepts other text. */
+/** Returns the UTF-8 bytes as characters, because a header accepts no other text. */
 const bytesOf = (text: string): string => String.fromCharCode(...new TextEncoder().encode(text))
 
 interface FormProps {
@@ -47,7 +48,7 @@ export function SignInPage() {
       {!window.isSecureContext && (
         <p class="warn">This page does not use HTTPS, so others on the network can read what you enter.</p>
       )}
-      <Form action="Sign in" authorization={user && password && `Basic ${btoa(bytesOf(`${user}:${password}`))}`}>
+      <Form action="Sign in" authorization={user && password && passwordHeader(user, password)}>
         <Field label="User" value={user} onValue={setUser} autocomplete="username" isFirst />
         <Field
           label="Password"

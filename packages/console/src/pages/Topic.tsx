@@ -13,6 +13,7 @@ import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { Table } from "../parts/Table.tsx"
 import { Produce } from "../records/Produce.tsx"
 import { Records } from "../records/Records.tsx"
+import { settingsOf, useView } from "../records/View.ts"
 import { ConfigTable } from "./Configs.tsx"
 import { GroupList } from "./Groups.tsx"
 import { PartitionActions } from "./PartitionActions.tsx"
@@ -43,7 +44,10 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
   const { value, error, refresh } = useCall("Topic", { topic }, POLL_MS)
   const [open, setOpen] = useState<"produce" | "delete" | undefined>(undefined)
   const may = useAllowed("topic", topic)
+  const [view, change] = useView()
   if (value === undefined) return <Unloaded title={topic} error={error} />
+  // Every tab keeps the settings of the record browser in its address.
+  const tabHref = (name: string) => [hrefOf("topics", topic, name), String(settingsOf(view))].filter(Boolean).join("?")
   const resending = { isAllowed: may("ResendRecord") === true, cleanupPolicy: value.cleanupPolicy }
   return (
     <>
@@ -73,13 +77,20 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
       <Problem error={error} />
       <div class="tabs" role="tablist">
         {TABS.map((one) => (
-          <a key={one} role="tab" aria-selected={one === tab} href={hrefOf("topics", topic, one)}>
+          <a key={one} role="tab" aria-selected={one === tab} href={tabHref(one)}>
             {one}
           </a>
         ))}
       </div>
       {tab === "records" && (
-        <Records topic={topic} partitions={value.partitions.length} hasTier={hasTier(value)} resending={resending} />
+        <Records
+          topic={topic}
+          partitions={value.partitions.length}
+          hasTier={hasTier(value)}
+          resending={resending}
+          view={view}
+          change={change}
+        />
       )}
       {tab === "consumers" && <GroupList topic={topic} />}
       {tab === "partitions" && <PartitionActions view={value} may={may} onDone={refresh} />}

@@ -2,6 +2,7 @@
 
 import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
+import { configPairOf } from "@chronik-effect/core/text/Pair.ts"
 import { useState } from "preact/hooks"
 import { useAllowed } from "../api/Allowed.ts"
 import { call, type Payload, type Success } from "../api/Calls.ts"
@@ -16,6 +17,7 @@ import { Empty, Findings, Problem, Waiting } from "../parts/Notes.tsx"
 import { ALL_ROWS, measuredRows, type Order, useOrder } from "../parts/Order.ts"
 import { usePlan } from "../parts/PlanDialog.tsx"
 import { More, PAGE_SIZE, Table } from "../parts/Table.tsx"
+import { pairsOf } from "../text/Lines.ts"
 
 const POLL_MS = 5_000
 
@@ -138,17 +140,7 @@ const State = ({ offline, rejecting, behind }: Readonly<Record<"offline" | "reje
   return <td class="good short">in sync</td>
 }
 
-const configsOf = (text: string): Record<string, string> =>
-  Object.fromEntries(
-    text
-      .split("\n")
-      .map((line) => line.trim())
-      .filter(Boolean)
-      .map((line) => {
-        const at = line.indexOf("=")
-        return at === -1 ? [line, ""] : [line.slice(0, at).trim(), line.slice(at + 1).trim()]
-      })
-  )
+const CONFIG_EXAMPLE = "retention.ms=86400000"
 
 function NewTopic({ onClose }: { readonly onClose: () => void }) {
   const [topic, setTopic] = useState("")
@@ -157,51 +149,34 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
   const [configs, setConfigs] = useState("")
   const { busy, error, run } = useAction()
   const [missed, setMissed] = useState<ReadonlyArray<Finding>>()
+  const { pairs, problem } = pairsOf(configs, configPairOf, CONFIG_EXAMPLE)
   const payload: Payload<"CreateTopic"> = {
     topic,
     ...(partitions === "" ? {} : { partitions: Number(partitions) }),
     ...(replicas === "" ? {} : { replicationFactor: Number(replicas) }),
-    configs: configsOf(configs)
+    configs: Object.fromEntries(pairs)
   }
   // The creation does not wait for the check, and reports an invalid input itself.
   const { plan, error: planError } = usePlan("CheckTopic", topic === "" || missed ? undefined : payload, 0)
-  const warnings = Object.entries(configsOf(configs)).flatMap(([name, text]) => unitFindings(name, text))
+  const warnings = Object.entries(Object.fromEntries(pairs)).flatMap(([name, text]) => unitFindings(name, text))
   const shown = plan?.findings ?? warnings
   const [acceptedConfigs, setAcceptedConfigs] = useState<string>()
   const isAccepted = acceptedConfigs === configs
   const accept = (isOn: boolean) => setAcceptedConfigs(isOn ? configs : undefined)
-  const open = () => goTo("topics", topic)
   const create = () =>
     run(async () => {
       const { findings = [] } = await call("CreateTopic", payload)
       if (findings.length > shown.length) setMissed(findings)
-      else open()
+      else goTo("topics", topic)
     })
-  if (missed) {
-    return (
-      <Dialog
-        title="New topic"
-        action="Open the topic"
-        busy={false}
-        error={undefined}
-        ready
-        onAction={open}
-        onClose={onClose}
-      >
-        <p class="good" role="status">
-          Topic {topic} was created.
-        </p>
-        <Findings findings={missed} />
-      </Dialog>
-    )
-  }
+  if (missed) return <Created topic={topic} findings={missed} onClose={onClose} />
   return (
     <Dialog
       title="New topic"
       action="Create"
       busy={busy}
       error={error}
-      ready={topic !== "" && (warnings.length === 0 || isAccepted)}
+      ready={topic !== "" && problem === undefined && (warnings.length === 0 || isAccepted)}
       onAction={create}
       onClose={onClose}
     >
@@ -210,7 +185,8 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
         <Field label="Partitions" type="number" value={partitions} onValue={setPartitions} hint="broker default" />
         <Field label="Replicas" type="number" value={replicas} onValue={setReplicas} hint="broker default" />
       </div>
-      <Field label="Configs, one per line" rows={3} value={configs} onValue={setConfigs} hint="retention.ms=86400000" />
+      <Field label="Configs, one per line" rows={3} value={configs} onValue={setConfigs} hint={CONFIG_EXAMPLE} />
+      {problem && <p class="warn">{problem}</p>}
       <div aria-live="polite" aria-busy={topic !== "" && !plan && !planError}>
         <Findings findings={shown} />
       </div>
@@ -218,3 +194,26 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
     </Dialog>
   )
 }
+
+interface CreatedProps {
+  readonly topic: string
+  readonly findings: ReadonlyArray<Finding>
+  readonly onClose: () => void
+}
+
+const Created = ({ topic, findings, onClose }: CreatedProps) => (
+  <Dialog
+    title="New topic"
+    action="Open the topic"
+    busy={false}
+    error={undefined}
+    ready
+    onAction={() => goTo("topics", topic)}
+    onClose={onClose}
+  >
+    <p class="good" role="status">
+      Topic {topic} was created.
+    </p>
+    <Findings findings={findings} />
+  </Dialog>
+)

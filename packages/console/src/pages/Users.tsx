@@ -21,7 +21,7 @@ export function UsersPage() {
   const [search, setSearch] = useState("")
   const [limit, setLimit] = useState(PAGE_SIZE)
   const [open, setOpen] = useState<Open | undefined>(undefined)
-  const found = value?.filter(({ user }) => user.toLowerCase().includes(search.toLowerCase()))
+  const found = value?.filter(({ user }) => user.toLowerCase().includes(search.trim().toLowerCase()))
   const may = useAllowed("cluster")
   const order = useOrder<{ readonly user: string }>({ User: ({ user }) => user })
   const close = () => {
@@ -59,7 +59,7 @@ export function UsersPage() {
         </Table>
       )}
       <More leftOut={(found?.length ?? 0) - limit} onMore={() => setLimit(limit * 5)} />
-      <Quotas search={search} />
+      <Quotas search={search.trim()} />
       {open?.dialog === "new" && <Password taken={value?.map(({ user }) => user) ?? []} onClose={close} />}
       {open?.dialog === "password" && <Password user={open.user} taken={[]} onClose={close} />}
       {open?.dialog === "delete" && (

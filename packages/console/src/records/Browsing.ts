@@ -14,6 +14,7 @@ import {
   openPage,
   openUpdate,
   type Page,
+  recordsOf,
   withScanned,
   withUpdate
 } from "./Paging.ts"
@@ -54,11 +55,7 @@ export interface Loaded {
 
 export const isSearch = ({ search, matches }: Query): boolean => search !== "" || matches !== undefined
 
-export async function logsOf(
-  { topic, partition }: Query,
-  signal: AbortSignal,
-  time?: { timeMs: number }
-): Promise<Logs> {
+async function logsOf({ topic, partition }: Query, signal: AbortSignal, time?: { timeMs: number }): Promise<Logs> {
   const { topicId, ranges, missing, findings = [] } = await call("RecordRanges", { topic, ...time }, signal)
   const isChosen = (one: { readonly partition: number }) => one.partition === (partition ?? one.partition)
   const logs = {
@@ -132,6 +129,18 @@ async function advance(query: Query, loaded: Loaded, signal: AbortSignal): Promi
   const page = await scan(query, logs, loaded.update?.page ?? openUpdate(loaded.page, logs.ranges), signal)
   if (page.wanted.length > 0) return { ...loaded, update: { logs, page } }
   return { logs, page: withUpdate(loaded.page, page, logs.ranges), isFilling: false }
+}
+
+/** Reads one page after another, from the start position on. Every page has the logs as they were at the start. */
+export async function* pagesOf(query: Query, signal: AbortSignal): AsyncGenerator<Pick<Loaded, "logs" | "page">> {
+  const { logs, page: first } = await open(query, undefined, signal)
+  const { backward, size } = first
+  for (let page = first; ;) {
+    while (page.wanted.length > 0) page = await scan(query, logs, page, signal)
+    yield { logs, page }
+    if (recordsOf(page).length < size) return
+    page = openPage(logs.ranges, cursorAt(coveredBy(page), backward ? "startOffset" : "endOffset"), backward, size)
+  }
 }
 
 export interface Browsing {

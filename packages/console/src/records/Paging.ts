@@ -164,5 +164,12 @@ export const recordsOf = <A extends Placed>({ lanes }: Page<A>): ReadonlyArray<A
       (a, b) => (lanes.length > 1 && a.timestampMs - b.timestampMs) || a.partition - b.partition || a.offset - b.offset
     )
 
+/** Returns the page's records in its direction. Unlike `recordsOf`, it keeps every partition in the order of its offsets. */
+export function sequenceOf<A extends Placed>(page: Page<A>): ReadonlyArray<A> {
+  const rest = new Map(page.lanes.map(({ partition, records }) => [partition, records.values()]))
+  const turns = page.backward ? recordsOf(page).toReversed() : recordsOf(page)
+  return turns.map(({ partition }) => rest.get(partition)!.next().value!)
+}
+
 export const offsetsIn = (ranges: ReadonlyArray<Range>): number =>
   ranges.reduce((sum, { startOffset, endOffset }) => sum + endOffset - startOffset, 0)

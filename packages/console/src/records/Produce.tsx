@@ -1,11 +1,14 @@
 /** The dialog for producing a record. It stays open for the next record. */
 
-import { useId, useState } from "preact/hooks"
+import { pairOf } from "@chronik-effect/core/text/Pair.ts"
+import type { ComponentChildren } from "preact"
+import { useEffect, useId, useRef, useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Check, Field } from "../parts/Fields.tsx"
 import { Findings } from "../parts/Notes.tsx"
+import { pairsOf } from "../text/Lines.ts"
 import { type Expected, type Part, useExpected } from "./TopicSubjects.ts"
 
 interface Props {
@@ -14,16 +17,7 @@ interface Props {
   readonly onClose: () => void
 }
 
-const headersOf = (text: string) =>
-  text
-    .split("\n")
-    .filter((line) => line.trim() !== "")
-    .map((line) => {
-      const at = line.indexOf(":")
-      return at === -1
-        ? { name: line.trim(), value: null }
-        : { name: line.slice(0, at).trim(), value: line.slice(at + 1).trim() }
-    })
+const HEADER_EXAMPLE = "source=shop"
 
 /** The subjects whose latest schemas encode the key and the value, and the value's Protobuf message. */
 type Subjects = Readonly<Record<"key" | "value" | "message", string>>
@@ -49,6 +43,7 @@ export function Produce({ topic, partitions, onClose }: Props) {
   const registry = useCall("SchemaRegistry", undefined).value
   const [done, setDone] = useState<Success<"Produce">[number]>()
   const { busy, error, run } = useAction()
+  const { pairs, problem } = pairsOf(headers, pairOf, HEADER_EXAMPLE)
   const unencoded = {
     key: subjects.key === "" && key !== "" ? evidenceOf("key", keys) : undefined,
     value: subjects.value === "" && !isNull ? evidenceOf("value", values) : undefined
@@ -59,7 +54,7 @@ export function Produce({ topic, partitions, onClose }: Props) {
       const record = {
         key: key === "" ? null : key,
         value: isNull ? null : value,
-        headers: headersOf(headers),
+        headers: pairs.map(([name, text]) => ({ name, value: text })),
         ...(partition === "" ? {} : { partition: Number(partition) })
       }
       // The user has seen `PlainWarning`.
@@ -74,27 +69,30 @@ export function Produce({ topic, partitions, onClose }: Props) {
       action="Send"
       busy={busy}
       error={error}
-      ready={(keys ?? chosen.key) !== undefined && (values ?? chosen.value) !== undefined}
+      ready={problem === undefined && (keys ?? chosen.key) !== undefined && (values ?? chosen.value) !== undefined}
       onAction={send}
       onClose={onClose}
     >
-      <div class="pair">
-        <Field label="Key" value={key} onValue={setKey} hint="none" />
-        {partitions > 1 && (
-          <Field label="Partition" type="number" value={partition} onValue={setPartition} hint="chosen by key" />
+      <RecordFields outcome={done ?? error}>
+        <div class="pair">
+          <Field label="Key" value={key} onValue={setKey} hint="none" />
+          {partitions > 1 && (
+            <Field label="Partition" type="number" value={partition} onValue={setPartition} hint="chosen by key" />
+          )}
+        </div>
+        <Field label="Value" rows={6} value={value} onValue={setValue} isFirst disabled={isNull} />
+        <Check label="Null value (tombstone)" value={isNull} onValue={setNull} />
+        {isNull && partitions > 1 && (
+          <p class="note">In a compacted topic, a tombstone goes to all partitions, unless you enter one.</p>
         )}
-      </div>
-      <Field label="Value" rows={6} value={value} onValue={setValue} isFirst disabled={isNull} />
-      <Check label="Null value (tombstone)" value={isNull} onValue={setNull} />
-      {isNull && partitions > 1 && (
-        <p class="note">In a compacted topic, a tombstone goes to all partitions, unless you enter one.</p>
-      )}
-      {registry !== undefined && registry.kind !== "none" && (
-        <SubjectFields topic={topic} subjects={subjects} onSubjects={(edit) => setChosen({ ...chosen, ...edit })} />
-      )}
-      <PlainWarning part="key" reason={unencoded.key} />
-      <PlainWarning part="value" reason={unencoded.value} />
-      <Field label="Headers, one per line" rows={2} value={headers} onValue={setHeaders} hint="name: value" />
+        {registry !== undefined && registry.kind !== "none" && (
+          <SubjectFields topic={topic} subjects={subjects} onSubjects={(edit) => setChosen({ ...chosen, ...edit })} />
+        )}
+        <PlainWarning part="key" reason={unencoded.key} />
+        <PlainWarning part="value" reason={unencoded.value} />
+        <Field label="Headers, one per line" rows={2} value={headers} onValue={setHeaders} hint={HEADER_EXAMPLE} />
+        {problem && <p class="warn">{problem}</p>}
+      </RecordFields>
       <p class="good" role="status">
         {done && `Committed at offset ${done.offset} of partition ${done.partition}.`}
       </p>
@@ -102,6 +100,29 @@ export function Produce({ topic, partitions, onClose }: Props) {
         <Findings findings={done?.findings} />
       </div>
     </Dialog>
+  )
+}
+
+/** A browser submits a form at Enter in a field of one line, which would write a record that is not complete yet. */
+function focusNextField(event: KeyboardEvent): void {
+  const { key, ctrlKey, metaKey, isComposing, target } = event
+  if (key !== "Enter" || ctrlKey || metaKey || isComposing || !(target instanceof HTMLInputElement)) return
+  event.preventDefault()
+  const fields = [...target.form!.querySelectorAll<HTMLElement>(":is(input, textarea):enabled")]
+  fields[fields.indexOf(target) + 1]?.focus()
+}
+
+/** In a low window, the buttons stay in view, and the dialog scrolls to each `outcome`, which is below the fields. */
+function RecordFields({ outcome, children }: { readonly outcome: unknown; readonly children: ComponentChildren }) {
+  const element = useRef<HTMLFieldSetElement>(null)
+  useEffect(() => {
+    const dialog = element.current!.closest("dialog")!
+    if (outcome !== undefined) dialog.scrollTo(0, dialog.scrollHeight)
+  }, [outcome])
+  return (
+    <fieldset class="wide" ref={element} onKeyDown={focusNextField}>
+      {children}
+    </fieldset>
   )
 }
 

@@ -10,7 +10,10 @@ const dataOf = (shown: Shown): unknown =>
 
 /** Avro's dates and times have two forms. A number is compared with the stored one, and other text with the shown one. */
 function holdsIn(condition: Condition, shown: Shown): boolean {
-  const { operator, literal } = condition
+  const { path, operator, literal } = condition
+  // A whole key or value also contains the text of its JSON.
+  const isTextSearch = path.length === 0 && operator === "contains" && typeof literal === "string"
+  if (isTextSearch && shown.as === "JSON" && shown.content.includes(literal)) return true
   if (shown.readable === undefined || typeof literal !== "string") return holds(condition, dataOf(shown))
   if (!IS_NUMBER.test(literal)) return holds(condition, parseExactly(shown.readable))
   // A year is both a number and a part of a date.
@@ -22,10 +25,15 @@ function meets(record: RecordItem, condition: Condition, decoders: Decoders): bo
   if (root === "key" || root === "value")
     return holdsIn(condition, decode(record, root, decoders[root] === "integer" ? "integer" : "automatic"))
   if (root !== "headers") return holds(condition, record[root])
-  // A header's name can repeat.
+  if (path.length === 0) {
+    const all = record.headers.map((header) => ({ [header.name]: dataOf(decodeHeader(header)) }))
+    return holds(condition, all.length === 0 ? null : all)
+  }
+  // Headers have no fields, so a dot is part of the name. A name can repeat.
+  const wanted = path.join(".")
   const results = record.headers
-    .filter(({ name }) => name === path[0])
-    .map((header) => holds(condition, { [header.name]: dataOf(decodeHeader(header)) }))
+    .filter(({ name }) => name === wanted)
+    .map((header) => holds({ ...condition, path: [] }, dataOf(decodeHeader(header))))
   if (results.length === 0) return holds(condition, {})
   return operator === "!=" ? results.every(Boolean) : results.some(Boolean)
 }

@@ -48,8 +48,7 @@ function csvLineOf(record: RecordItem, decoders: Decoders): string {
   return csvLine([
     record.partition,
     record.offset,
-    // A producer may set a timestamp that no date can hold. `toJSON` returns null for it.
-    record.timestampMs < 0 ? null : new Date(record.timestampMs).toJSON(),
+    record.timestampMs < 0 ? null : new Date(record.timestampMs),
     cellOf(decode(record, "key", decoders.key)),
     cellOf(decode(record, "value", decoders.value)),
     headers.length === 0 ? null : JSON.stringify(headers)
@@ -73,7 +72,7 @@ export const FORMATS = {
   },
   csv: {
     title: "CSV",
-    description: "Text that a spreadsheet would take for a formula or would round gets a leading apostrophe.",
+    description: "Text that a spreadsheet might take for a formula, a number or a date gets a leading apostrophe.",
     extension: "csv",
     start: CSV_START + csvLine(["partition", "offset", "timestamp", "key", "value", "headers"]),
     lineOf: csvLineOf

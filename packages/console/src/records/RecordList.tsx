@@ -1,6 +1,7 @@
 /** One page of records, with its range, the progress of its search, and the buttons that pause and turn it. */
 import { useMemo, useState } from "preact/hooks"
-import { count, formatTime, isToday, plural } from "../model/Format.ts"
+import { count, formatTime, plural } from "../model/Format.ts"
+import { hrefOf } from "../model/Route.ts"
 import { Bar } from "../parts/Fields.tsx"
 import { Empty, Problem } from "../parts/Notes.tsx"
 import { isSearch, type Loaded, type Query, type Turn, useBrowsing } from "./Browsing.ts"
@@ -19,6 +20,8 @@ interface Props {
   readonly decoders: Decoders
   /** The record to open, as `partition:offset`, or "". */
   readonly linked: string
+  /** The id that the topic had when the link was made, or "". */
+  readonly linkedTopicId: string
   readonly hasTier: boolean
   readonly resending: Resending
 }
@@ -54,6 +57,7 @@ function RecordPage(props: PageProps) {
     setStopped(!isPaused)
     setOpened([])
   }
+  if (loaded !== undefined && ![loaded.logs.topicId, ""].includes(props.linkedTopicId)) return <Replaced {...props} />
   const pause = isStopped || isExporting ? "paused" : "paused while a record is open"
   const state = error !== undefined ? "interrupted" : isPaused ? pause : activityOf(query, loaded)
   return (
@@ -92,18 +96,17 @@ function RecordPage(props: PageProps) {
           onToggle={toggle}
         />
       )}
-      {isExporting && (
-        <Export
-          query={query}
-          listed={isNewestFirst || turn ? records : undefined}
-          decoders={decoders}
-          findings={loaded?.logs.findings}
-          onClose={() => setExporting(false)}
-        />
-      )}
+      {isExporting && <Export {...props} findings={loaded?.logs.findings} onClose={() => setExporting(false)} />}
     </>
   )
 }
+
+const Replaced = ({ query: { topic }, linked }: Props) => (
+  <p class="problem" role="alert">
+    The link names the record {linked} of an earlier topic with this name, which has been deleted.{" "}
+    <a href={hrefOf("topics", topic)}>Show the records of the new topic</a>
+  </p>
+)
 
 interface RowsProps extends Omit<RowProps, "record"> {
   readonly records: ReadonlyArray<RecordItem>
@@ -112,7 +115,7 @@ interface RowsProps extends Omit<RowProps, "record"> {
 }
 
 const Rows = ({ records, opened, onToggle, ...row }: RowsProps) => (
-  <div class={records.every(({ timestampMs }) => isToday(timestampMs)) ? undefined : "dated"}>
+  <div class="record-list">
     <div class="record-headings">
       <span>Time</span>
       <span>Partition:offset</span>

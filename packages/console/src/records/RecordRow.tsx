@@ -3,7 +3,7 @@ import { useEffect, useMemo, useState } from "preact/hooks"
 import type { CallError } from "../api/Calls.ts"
 import { errorOf } from "../api/Hooks.ts"
 import { bytes, formatTime } from "../model/Format.ts"
-import { hrefOf, recordHref } from "../model/Route.ts"
+import { hrefOf } from "../model/Route.ts"
 import { Check } from "../parts/Fields.tsx"
 import { CopyButton, download, LongText } from "../parts/LongText.tsx"
 import { Problem } from "../parts/Notes.tsx"
@@ -21,6 +21,7 @@ import {
   type Shown
 } from "./Decoders.ts"
 import { ResendButtons, type Resending } from "./Resend.tsx"
+import { recordLink } from "./View.ts"
 import { isTruncated, LISTED_BYTES_MAX, wholeRecord } from "./WholeRecord.ts"
 
 /** The number of characters that a row shows. A longer key gets its own box when the row is open. */
@@ -45,16 +46,6 @@ function Form({ shown: { as, schema } }: { readonly shown: Shown }) {
 /** Four or eight binary bytes in a key are most often an integer. */
 const integerHint = ({ as, content }: Shown): string =>
   as === "hex" && (content.length === 4 || content.length === 8) ? `(${integerOf(content)}) ` : ""
-
-function linkTo({ topic, partition, offset }: RecordItem, decoders: Decoders): string {
-  const chosen = (["key", "value"] as const).filter((part) => decoders[part] !== "automatic")
-  return recordHref(
-    topic,
-    partition,
-    offset,
-    chosen.map((part) => `${part}=${decoders[part]}`)
-  )
-}
 
 export function RecordRow({
   record,
@@ -102,12 +93,13 @@ function Details({ record: listed, decoders, resending }: RowProps) {
   const isWhole = loaded.whole !== undefined || !isTruncated(listed)
   const key = useShown(record, "key", decoders.key)
   const value = useShown(record, "value", decoders.value)
+  const link = recordLink(record, resending.topicId, decoders)
   const hasKeyBox = key.schema !== undefined || (key.content?.length ?? 0) > PREVIEW_LENGTH
   return (
     <div class="whole">
       <div class="tools">
-        <a href={linkTo(record, decoders)}>Link to this record</a>
-        <CopyButton label="Copy record link" text={() => new URL(linkTo(record, decoders), location.href).href} />
+        <a href={link}>Link to this record</a>
+        <CopyButton label="Copy record link" text={() => new URL(link, location.href).href} />
         <ResendButtons record={listed} {...resending} />
       </div>
       <dl>

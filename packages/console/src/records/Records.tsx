@@ -12,9 +12,9 @@ import { DECODERS, type Part } from "./Decoders.ts"
 import { filterOf } from "./RecordFilter.ts"
 import { RecordList } from "./RecordList.tsx"
 import type { Resending } from "./Resend.tsx"
-import { START_POSITIONS, startOf, useView, type View } from "./View.ts"
+import { START_POSITIONS, startOf, type View } from "./View.ts"
 
-interface Props {
+interface Props extends ChoiceProps {
   readonly topic: string
   readonly partitions: number
   readonly hasTier: boolean
@@ -27,14 +27,13 @@ function queryOf(topic: string, view: View): Query | string {
   if (problem !== undefined) return problem
   const start = startOf(view)
   const partition = view.partition === "" ? undefined : Number(view.partition)
-  if (start !== undefined) return { topic, start, partition, search: view.search, matches }
+  if (start !== undefined) return { topic, start, partition, search: view.search.trim(), matches }
   return view.from === "time"
     ? "Enter a date and a time, in your time zone."
     : "Enter an offset: a whole number, 0 or more."
 }
 
-export function Records({ topic, partitions, ...shared }: Props) {
-  const [view, change] = useView()
+export function Records({ topic, partitions, view, change, ...shared }: Props) {
   // The decoders select records only through a filter.
   const selection = JSON.stringify(view.filter === "" ? { ...view, key: "", value: "" } : view)
   const query = useMemo(() => queryOf(topic, view), [topic, selection])
@@ -73,7 +72,14 @@ export function Records({ topic, partitions, ...shared }: Props) {
       ) : typeof query === "string" ? (
         <Empty>{query}</Empty>
       ) : (
-        <RecordList key={selection} query={query} decoders={view} linked={view.record} {...shared} />
+        <RecordList
+          key={selection}
+          query={query}
+          decoders={view}
+          linked={view.record}
+          linkedTopicId={view.topicId}
+          {...shared}
+        />
       )}
     </>
   )

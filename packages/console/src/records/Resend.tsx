@@ -3,11 +3,11 @@ import { useState } from "preact/hooks"
 import { CallError, call, type Success } from "../api/Calls.ts"
 import { errorOf, useAction } from "../api/Hooks.ts"
 import { count } from "../model/Format.ts"
-import { recordHref } from "../model/Route.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { isInternal } from "../parts/Internal.tsx"
 import { Findings } from "../parts/Notes.tsx"
 import { decode, previewOf, type RecordItem } from "./Decoders.ts"
+import { recordLink } from "./View.ts"
 
 export interface Resending {
   readonly isAllowed: boolean
@@ -121,7 +121,7 @@ function Resend(props: Props & { readonly tombstone: boolean; readonly onClose: 
         {done && (
           <>
             The {tombstone ? "tombstone" : "copy"} was committed at{" "}
-            <a href={recordHref(topic, done.partition, done.offset)}>
+            <a href={recordLink({ topic, ...done }, topicId)}>
               offset {count(done.offset)} of partition {done.partition}
             </a>
             .

@@ -1,7 +1,7 @@
 /** The record browser's settings. They are kept in the URL, so that the address bar always links to the current search. */
 import { useLayoutEffect, useState } from "preact/hooks"
-import { currentQuery, replaceQuery } from "../model/Route.ts"
-import { DECODERS, type Decoders } from "./Decoders.ts"
+import { currentQuery, recordHref, replaceQuery } from "../model/Route.ts"
+import { DECODERS, type Decoders, type RecordItem } from "./Decoders.ts"
 
 export const START_POSITIONS = [
   ["live", "Newest, live"],
@@ -21,6 +21,8 @@ export interface View extends Decoders {
   readonly filter: string
   /** The linked record, as `partition:offset`. */
   readonly record: string
+  /** The id of the linked record's topic, if the link has it. A topic that is created again gets a new id. */
+  readonly topicId: string
 }
 
 export type Start = "latest" | "earliest" | { readonly offset: number } | { readonly timeMs: number }
@@ -46,7 +48,8 @@ const localTimeOf = (date: Date): string =>
 function viewOf(query: URLSearchParams): View {
   const text = (name: keyof View): string => query.get(name) ?? ""
   const decoder = (part: keyof Decoders) => DECODERS.find((one) => one === text(part)) ?? "automatic"
-  const common = { key: decoder("key"), value: decoder("value"), record: text("record") }
+  const record = text("record")
+  const common = { key: decoder("key"), value: decoder("value"), record, topicId: record && text("topicId") }
   const [partition = "", offset = ""] = common.record.split(":")
   if (common.record !== "") return { ...common, from: "offset", at: offset, partition, search: "", filter: "" }
   const from = START_POSITIONS.find(([one]) => one === text("from"))?.[0] ?? "live"
@@ -55,10 +58,23 @@ function viewOf(query: URLSearchParams): View {
 }
 
 /** Leaves out what `viewOf` would supply. A time is in UTC, so that a link means the same in every time zone. */
-function queryOf(view: View): URLSearchParams {
+export function settingsOf(view: View): URLSearchParams {
   const implied = new Map(Object.entries({ ...viewOf(new URLSearchParams({ record: view.record })), record: "" }))
   const at = view.from === "time" ? (new Date(view.at).toJSON() ?? "") : view.at
   return new URLSearchParams(Object.entries({ ...view, at }).filter(([name, value]) => value !== implied.get(name)))
+}
+
+/** Links to a record of the topic with this id. */
+export function recordLink(
+  { topic, partition, offset }: Pick<RecordItem, "topic" | "partition" | "offset">,
+  topicId: string | undefined,
+  decoders?: Decoders
+): string {
+  const chosen = (["key", "value"] as const).filter((part) => decoders !== undefined && decoders[part] !== "automatic")
+  return recordHref(topic, partition, offset, [
+    ...chosen.map((part) => `${part}=${decoders![part]}`),
+    ...(topicId === undefined ? [] : [`topicId=${encodeURIComponent(topicId)}`])
+  ])
 }
 
 export function useView(): readonly [View, (change: Partial<View>) => void] {
@@ -69,9 +85,10 @@ export function useView(): readonly [View, (change: Partial<View>) => void] {
     return () => removeEventListener("hashchange", changed)
   }, [])
   const change = (changed: Partial<View>) => {
-    const next = { ...view, record: "", ...changed }
+    const { record = "" } = changed
+    const next = { ...view, ...changed, record, topicId: record && view.topicId }
     setView(next)
-    replaceQuery(queryOf(next))
+    replaceQuery(settingsOf(next))
   }
   return [view, change]
 }

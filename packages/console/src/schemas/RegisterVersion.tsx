@@ -11,13 +11,14 @@ import { comparedText, prettyOf } from "./SchemaTexts.ts"
 
 interface Props {
   readonly details: Success<"Subject">
-  /** The version that the new one starts from. */
-  readonly base: Success<"SchemaVersion">
+  /** The version that the first new one starts from. Each further one starts from the one before it. */
+  readonly first: Success<"SchemaVersion">
   readonly onDone: (version: number) => void
   readonly onClose: () => void
 }
 
-export function RegisterVersion({ details: { subject, compatibility, versions }, base, onDone, onClose }: Props) {
+export function RegisterVersion({ details: { subject, compatibility, versions }, first, onDone, onClose }: Props) {
+  const [base, setBase] = useState(first)
   const [schema, setSchema] = useState(() => prettyOf(base))
   const [numbers, setNumbers] = useState(base.references.map(({ version }) => String(version)))
   const [last, setLast] = useState<{ input: string; verdict?: Success<"CheckSchema">; done?: string }>()
@@ -32,6 +33,7 @@ export function RegisterVersion({ details: { subject, compatibility, versions },
     const { id, version } = await call("RegisterSchema", proposal).finally(() => setLast(undefined))
     const what = versions.includes(version) ? "The subject already has this schema as" : "Registered"
     setLast({ input, done: `${what} version ${version}, with the schema id ${id}.` })
+    setBase({ ...proposal, id, version })
     onDone(version)
   }
   const passed =

@@ -92,7 +92,7 @@ export function SubjectPage({ subject, version: asked, base }: SubjectProps) {
           {edited !== undefined && (
             <RegisterVersion
               details={value}
-              base={edited}
+              first={edited}
               onDone={showRegistered}
               onClose={() => setEdited(undefined)}
             />

@@ -81,13 +81,25 @@ const childOf = (parent: unknown, name: string): unknown =>
     ? (parent as Record<string, unknown>)[name]
     : null
 
+const isNested = (data: unknown): data is object => typeof data === "object" && data !== null
+
+/** An array contains its items. An object contains the text of its names and values, at any depth. */
+function contains(field: unknown, literal: Literal): boolean {
+  if (!isNested(field)) return typeof field === "string" && field.includes(String(literal))
+  if (Array.isArray(field) && field.some((item) => order(item, literal) === 0)) return true
+  // A record can be nested more deeply than the call stack allows.
+  const pending: Array<unknown> = Array.isArray(field) ? field.filter(isNested) : [field]
+  for (const one of pending) {
+    if (isNested(one)) for (const part of Array.isArray(one) ? one : Object.entries(one).flat()) pending.push(part)
+    else if (String(one).includes(String(literal))) return true
+  }
+  return false
+}
+
 /** Tests a condition on the data of its root. A missing field is null. */
 export function holds({ path, operator, literal }: Condition, data: unknown): boolean {
   const field = path.reduce(childOf, data)
-  if (operator === "contains") {
-    if (Array.isArray(field)) return field.some((item) => order(item, literal) === 0)
-    return typeof field === "string" && field.includes(String(literal))
-  }
+  if (operator === "contains") return contains(field, literal)
   const sign = order(field, literal)
   if (operator === "!=") return sign !== 0
   return sign === 0

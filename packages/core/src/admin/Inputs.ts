@@ -3,7 +3,7 @@
  * protocol cannot carry. A value of the wrong type is left to the schema. Nodes call each other without this check.
  */
 import * as Predicate from "effect/Predicate"
-import type * as Schema from "effect/Schema"
+import * as Schema from "effect/Schema"
 import type * as SchemaAST from "effect/SchemaAST"
 import { capitalize } from "effect/String"
 import { didYouMean } from "../base/Suggest.ts"
@@ -56,14 +56,23 @@ const numberProblem = (value: number, path: string): string | undefined => {
   return Math.abs(value) > 2 ** (bits - 1) - 1 ? `must be a ${bits}-bit integer, but is ${value}.` : undefined
 }
 
+/** Whether the schema rejects a number only for its fraction. */
+function needsWholeNumber(ast: SchemaAST.AST, value: number): boolean {
+  if (Number.isInteger(value)) return false
+  const isValid = Schema.is(Schema.make<Schema.Codec<unknown>>(ast))
+  return !isValid(value) && isValid(Math.ceil(value))
+}
+
 const problemOf = (call: string, ast: SchemaAST.AST, value: unknown, path: string): string | undefined => {
   const alternatives = alternativesOf(ast)
   const accepts = (kind: SchemaAST.AST["_tag"]) => alternatives.some(({ _tag }) => _tag === kind)
   const about = (problem: string | undefined) => problem && `The field "${path}" of ${call} ${problem}`
   if (typeof value === "string" && accepts("String")) return about(textProblem(value, path))
   // The JSON form of NaN is text.
-  if ((typeof value === "number" || value === "NaN") && accepts("Number"))
-    return about(numberProblem(Number(value), path))
+  if ((typeof value === "number" || value === "NaN") && accepts("Number")) {
+    const fraction = needsWholeNumber(ast, Number(value)) ? `must be a whole number, but is ${value}.` : undefined
+    return about(numberProblem(Number(value), path) ?? fraction)
+  }
   if (Array.isArray(value)) {
     const item = alternatives.find((one) => one._tag === "Arrays")?.rest[0]
     return item && firstOf(value.keys(), (at) => problemOf(call, item, value[at], `${path}[${at}]`))

@@ -23,6 +23,13 @@ export const canonicalHost = (host: string): string => {
   return numbers.map((group) => group.toString(16)).join(":")
 }
 
+const IPV4 = /^((25[0-5]|(2[0-4]|1\d|[1-9])?\d)(\.(?!$)|$)){4}$/
+const CANONICAL_IPV6 = /^([\da-f]{1,4}:){7}[\da-f]{1,4}$/
+
+/** Whether a client can have this address. */
+export const isAddress = (host: string): boolean =>
+  [IPV4, CANONICAL_IPV6].some((form) => form.test(canonicalHost(host)))
+
 const GROUPS = 8
 
 const groupOf = (high: string, low: string): string => (Number(high) * 256 + Number(low)).toString(16)

@@ -3,7 +3,7 @@
  *
  * This is plain data. The listener handles authentication (`server/security`), and the authorizer handles permissions.
  */
-import { Result } from "effect"
+import * as Result from "effect/Result"
 
 export interface Principal {
   /**

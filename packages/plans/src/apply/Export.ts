@@ -1,4 +1,5 @@
 /** Writes a cluster's state as a file for `apply`. It is pure. */
+
 import { entityKey } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import {
   type Acl,
@@ -9,6 +10,7 @@ import {
   Permission,
   WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
+import { looksLikePrefix } from "@chronik-effect/core/security/AclText.ts"
 import { Document, visit } from "yaml"
 import { EXPORT_END, EXPORT_START } from "./ExportMarkers.ts"
 import { isSystemTopic, SYSTEM_CONFIG } from "./Protected.ts"
@@ -35,7 +37,7 @@ function aclEntry(acls: ReadonlyArray<Acl>): object {
   const { principal, resourceType, resourceName, patternType, host, permission } = acls[0]!
   const key = RESOURCE_KEYS.find(([, type]) => type === resourceType)?.[0] ?? `resource type ${resourceType}`
   const isPrefix = patternType === PatternType.PREFIXED
-  const isAmbiguous = key === "cluster" ? isPrefix : !isPrefix && /.\*$/s.test(resourceName)
+  const isAmbiguous = key === "cluster" ? isPrefix : looksLikePrefix({ resourceName, patternType })
   return {
     principal,
     [key]: key === "cluster" || resourceName + (isPrefix ? WILDCARD : ""),

@@ -1,7 +1,8 @@
 /** Words the steps and the mistakes of a run. */
 
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
-import { type Acl, aclWithNames, PatternType, WILDCARD } from "@chronik-effect/core/security/Acl.ts"
+import { type Acl, aclWithNames, WILDCARD } from "@chronik-effect/core/security/Acl.ts"
+import { patternText } from "@chronik-effect/core/security/AclText.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { CliFailure, EXIT_USAGE } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { counted, reasonKey } from "../engine/Plan.ts"
@@ -11,8 +12,8 @@ import type { Place, SourceMap } from "./SourceMap.ts"
 import type { Step } from "./State.ts"
 
 export function aclText(acl: Acl): string {
-  const { permission, principal, operation, resourceType, resourceName, host } = aclWithNames(acl)
-  const resource = `${resourceType} ${resourceName}${acl.patternType === PatternType.PREFIXED ? WILDCARD : ""}`
+  const { permission, principal, operation, resourceType, host } = aclWithNames(acl)
+  const resource = `${resourceType} ${patternText(acl)}`
   return `${permission} ${principal} ${operation} on ${resource}${host === WILDCARD ? "" : ` from ${host}`}`
 }
 

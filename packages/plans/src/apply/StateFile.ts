@@ -2,6 +2,7 @@
  * Reads the input of `apply` (docs/apply.md). The sections of all its documents are joined as if they were written in
  * one file. The entries without mistakes are kept, so that a broker can check them too.
  */
+
 import { dirname, resolve } from "node:path"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
@@ -23,6 +24,7 @@ import {
   ResourceType,
   WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
+import { fullPrincipal, patternOf } from "@chronik-effect/core/security/AclText.ts"
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import { readPasswordFile } from "@chronik-effect/platform/input/InputFiles.ts"
 import { type Env, readInt } from "@chronik-effect/platform/input/Values.ts"
@@ -223,12 +225,11 @@ function readAcls(yaml: YamlReader, entry: Field): ReadonlyArray<Written<Acl>> {
   const text = key === "cluster" ? CLUSTER_NAME : yaml.text(fields[key])
   if (who === undefined || text === undefined) return []
   const name = key === "subject" ? SUBJECT_PREFIX + text : text
-  const isPattern = prefixed === undefined && name.length > 1 && name.endsWith(WILDCARD)
+  const stated = { resourceName: name, patternType: prefixed ? PatternType.PREFIXED : PatternType.LITERAL }
   const acl = {
     resourceType,
-    resourceName: isPattern ? name.slice(0, -1) : name,
-    patternType: isPattern || prefixed ? PatternType.PREFIXED : PatternType.LITERAL,
-    principal: who.includes(":") ? who : `User:${who}`,
+    ...(prefixed === undefined ? patternOf(name) : stated),
+    principal: fullPrincipal(who),
     host,
     permission: denies ? Permission.DENY : Permission.ALLOW
   }

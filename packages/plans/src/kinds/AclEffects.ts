@@ -15,10 +15,12 @@ import {
   WILDCARD,
   WILDCARD_PRINCIPAL
 } from "@chronik-effect/core/security/Acl.ts"
+import { patternText } from "@chronik-effect/core/security/AclText.ts"
 import { Authorizer, type Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText } from "@chronik-effect/core/security/Principal.ts"
 import * as Result from "effect/Result"
 import { type Decision, distinct, fingerprint, noticesFrom, type PlanEffect, warningsFrom } from "../engine/Plan.ts"
+import { missesOf } from "./AclMisses.ts"
 
 export interface AccessSettings {
   /** Apache Kafka hides the values of this config and the next, which are then undefined. */
@@ -43,8 +45,11 @@ const isEveryTopic = (acl: Acl): boolean =>
 /** Returns a name that the ACL covers, but no narrower pattern does. */
 const sampleOf = (acl: Acl): string => (isPrefix(acl) ? `${acl.resourceName}\0` : acl.resourceName)
 
-const resourceText = ({ resourceType, resourceName, patternType }: Resource): string =>
-  resourceType === "cluster" ? "the cluster" : `${resourceType} ${resourceName}${patternType === "prefixed" ? "*" : ""}`
+function resourceText({ resourceType, resourceName, patternType }: Resource): string {
+  if (resourceType === "cluster") return "the cluster"
+  const code = patternType === "prefixed" ? PatternType.PREFIXED : PatternType.LITERAL
+  return `${resourceType} ${patternText({ resourceName, patternType: code })}`
+}
 
 const fromText = (host: string): string => (host === WILDCARD ? "" : ` from ${host}`)
 
@@ -93,7 +98,6 @@ type AclReason =
   | { readonly _tag: "lockout"; readonly principal: string; readonly host: string; readonly isCertain: boolean }
   | { readonly _tag: "first-acl"; readonly resource: Resource; readonly isCertain: boolean }
   | { readonly _tag: "last-acl"; readonly resource: Resource; readonly isCertain: boolean }
-  | { readonly _tag: "host-range"; readonly host: string }
   | { readonly _tag: "denies-everyone"; readonly acl: AclNames }
   | { readonly _tag: "covers-registry" }
 
@@ -107,8 +111,6 @@ const SENTENCES: Sentences<AclReason> = {
     `This is the first ACL for ${resourceText(resource)}. ${ifOpen(isCertain)} all users have access now, and will keep only what an ACL allows.`,
   "last-acl": ({ resource, isCertain }) =>
     `This is the last ACL for ${resourceText(resource)}. ${ifOpen(isCertain)} all users will have full access.`,
-  "host-range": ({ host }) =>
-    `The host ${host} is a range, which matches no client of chronik-effect or of Apache Kafka 4.3. Add one ACL per address.`,
   "denies-everyone": ({ acl }) =>
     `A deny rule overrides every allow rule, so only super users will keep ${accessText(acl)}.`,
   "covers-registry": () =>
@@ -117,7 +119,7 @@ const SENTENCES: Sentences<AclReason> = {
 
 /** Apache Kafka never tells whether a resource without ACLs is open, so only a known opening stops a removal. */
 const isMistake = (reason: AclReason): boolean =>
-  reason._tag === "lockout" || reason._tag === "host-range" || (reason._tag === "last-acl" && reason.isCertain)
+  reason._tag === "lockout" || (reason._tag === "last-acl" && reason.isCertain)
 
 /** Warns if the caller could no longer change ACLs. A caller that does not know its address tries each that ACLs name. */
 function lockout({ acls, settings, caller }: SeenAccess, after: ReadonlyArray<Acl>): ReadonlyArray<AclReason> {
@@ -158,7 +160,6 @@ function openings(
 }
 
 const breadth = (acl: Acl, settings: AccessSettings | undefined): ReadonlyArray<AclReason | false> => [
-  acl.host.includes("/") && { _tag: "host-range", host: acl.host },
   isDeny(acl) &&
     acl.principal === WILDCARD_PRINCIPAL &&
     acl.host === WILDCARD && { _tag: "denies-everyone", acl: aclWithNames(acl) },
@@ -200,9 +201,10 @@ export function decideAcls(
     ...openings(seen, changed, others, creates),
     ...(creates ? changed.flatMap((acl) => breadth(acl, settings)) : [])
   ]
-  const warnings = distinct(
-    reasons.flatMap((reason) => (reason && isMistake(reason) ? warningsFrom : noticesFrom)(SENTENCES, [reason]))
-  )
+  const warnings = distinct([
+    ...(creates ? changed.flatMap(missesOf) : []),
+    ...reasons.flatMap((reason) => (reason && isMistake(reason) ? warningsFrom : noticesFrom)(SENTENCES, [reason]))
+  ])
   // The checksum covers what the user was shown.
   const shown = [...effects.map(({ text }) => text), ...warnings.map(({ message }) => message)]
   const basis = {

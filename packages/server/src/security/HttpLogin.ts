@@ -1,5 +1,7 @@
 /** Checks the credentials of an HTTP request with the SASL mechanisms of a listener. */
+
 import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { PLAIN_SCHEME } from "@chronik-effect/core/security/PasswordHeader.ts"
 import { Effect } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { Credentials, Identity } from "../network/Authenticator.ts"
@@ -20,11 +22,17 @@ export const makeLoginWarning = (port: string): ((host: string, reason: string) 
   }
 }
 
+const PASSWORD_FORMS: ReadonlyMap<string, RegExp> = new Map([
+  ["BASIC", /^([^:\0]+):([^\0]+)$/],
+  [PLAIN_SCHEME, /^\0([^\0]+)\0([^\0]+)$/]
+])
+
 /** Parses an `Authorization` header. */
 export const credentialsOf = (authorization: string): Credentials | undefined => {
-  const [, scheme, value = ""] = /^(Basic|Bearer) +([\x21-\x7e]+) *$/i.exec(authorization) ?? []
-  if (scheme?.toLowerCase() === "bearer") return { token: value }
-  const [, user, password = ""] = /^([^:\0]+):([^\0]+)$/.exec(Buffer.from(value, "base64").toString()) ?? []
+  const [, scheme = "", value = ""] = /^([\w-]+) +([\x21-\x7e]+) *$/.exec(authorization) ?? []
+  if (scheme.toUpperCase() === "BEARER") return { token: value }
+  const form = PASSWORD_FORMS.get(scheme.toUpperCase())
+  const [, user, password = ""] = form?.exec(Buffer.from(value, "base64").toString()) ?? []
   return user === undefined ? undefined : { user, password }
 }
 

@@ -10,10 +10,10 @@ import {
   aclWithNames,
   cliNameOf,
   Operation,
-  PatternType,
   Permission,
   ResourceType
 } from "@chronik-effect/core/security/Acl.ts"
+import { patternText } from "@chronik-effect/core/security/AclText.ts"
 import type { Rule } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText } from "@chronik-effect/core/security/Principal.ts"
 import { createAcls, deleteAcls } from "@chronik-effect/plans/kinds/Acls.ts"
@@ -139,11 +139,10 @@ const reason = (rule: Rule): string => {
         ? "the resource has no ACLs, and allow.everyone.if.no.acl.found is true."
         : "the resource has no ACLs."
     case "Acl": {
-      const { principal, operation, host, resourceName, patternType, permission } = rule.acl
-      const where = patternType === PatternType.PREFIXED ? `${resourceName}*` : resourceName
+      const { principal, operation, host, permission } = rule.acl
       return (
         `an ACL ${permission === Permission.DENY ? "denies" : "allows"} ${cliNameOf(Operation, operation)} on ` +
-        `${where} for ${principal} from host ${host}.`
+        `${patternText(rule.acl)} for ${principal} from host ${host}.`
       )
     }
   }
@@ -159,15 +158,8 @@ function show(parsed: Parsed, acls: ReadonlyArray<Acl>, none: string): void {
     return
   }
   const rows = acls
-    .map(aclWithNames)
-    .map((acl) => [
-      acl.principal,
-      acl.permission,
-      acl.operation,
-      acl.resourceType,
-      acl.patternType === "prefixed" ? `${acl.resourceName}*` : acl.resourceName,
-      acl.host
-    ])
+    .map((acl) => ({ ...aclWithNames(acl), pattern: patternText(acl) }))
+    .map((acl) => [acl.principal, acl.permission, acl.operation, acl.resourceType, acl.pattern, acl.host])
     .sort((a, b) => (a.join("\n") < b.join("\n") ? -1 : 1))
   const titles = ["PRINCIPAL", "PERMISSION", "OPERATION", "TYPE", "NAME", "HOST"].map((title) => ({ title }))
   print(renderTable(titles, rows))

@@ -22,11 +22,11 @@ import {
   EVERY_ACL,
   Operation,
   operationsOf,
-  PatternType,
   Permission,
   ResourceType,
   WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
+import { fullPrincipal, type Pattern, patternOf } from "@chronik-effect/core/security/AclText.ts"
 import { parsePrincipal, principalText, USER } from "@chronik-effect/core/security/Principal.ts"
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import { flagText } from "@chronik-effect/core/text/Command.ts"
@@ -36,10 +36,8 @@ import * as Result from "effect/Result"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 
-interface Resource {
+interface Resource extends Pattern {
   readonly resourceType: ResourceType
-  readonly resourceName: string
-  readonly patternType: PatternType
 }
 
 const FLAGS: ReadonlyArray<readonly [flag: string, type: ResourceType]> = [
@@ -52,14 +50,7 @@ const FLAGS: ReadonlyArray<readonly [flag: string, type: ResourceType]> = [
   ["user", ResourceType.USER]
 ]
 
-const patternOf = (resourceType: ResourceType, text: string): Resource => {
-  const isPrefix = text.length > 1 && text.endsWith(WILDCARD)
-  return {
-    resourceType,
-    resourceName: isPrefix ? text.slice(0, -1) : text,
-    patternType: isPrefix ? PatternType.PREFIXED : PatternType.LITERAL
-  }
-}
+const resourceOf = (resourceType: ResourceType, text: string): Resource => ({ resourceType, ...patternOf(text) })
 
 /** `--user` names the SASL user, unless its value is a principal or a pattern. */
 const isUserName = (text: string): boolean => !/:|\*$/.test(text)
@@ -87,14 +78,13 @@ export function resourcesOf(parsed: Parsed): ReadonlyArray<Resource> {
   const named = FLAGS.flatMap(([flag, type]) =>
     (parsed.flags.get(flag) ?? [])
       .flatMap((text) => patternTextOf(flag, text) ?? [])
-      .map((text) => patternOf(type, text))
+      .map((text) => resourceOf(type, text))
   )
-  return isSet(parsed, "cluster") ? [...named, patternOf(ResourceType.CLUSTER, CLUSTER_NAME)] : named
+  return isSet(parsed, "cluster") ? [...named, resourceOf(ResourceType.CLUSTER, CLUSTER_NAME)] : named
 }
 
-/** Expands `alice` to `User:alice`. */
 export function principalOf(text: string): string {
-  const read = parsePrincipal(text.includes(":") ? text : `${USER}:${text}`)
+  const read = parsePrincipal(fullPrincipal(text))
   if (Result.isFailure(read)) throw usage(read.failure)
   return principalText(read.success)
 }
@@ -174,7 +164,7 @@ export function aclsOf(parsed: Parsed): ReadonlyArray<Acl> {
   const { tasks, operations } = wordsOf(parsed)
   const named = resourcesOf(parsed)
   const ofTasks = grantsOf(parsed, tasks).map(({ resourceType, name, isPrefix, operation }) => ({
-    ...patternOf(resourceType, isPrefix ? name + WILDCARD : name),
+    ...resourceOf(resourceType, isPrefix ? name + WILDCARD : name),
     operation
   }))
   if (named.length === 0) throw usage("Specify a resource with --topic, --group, --transactional-id or --cluster.")

@@ -7,6 +7,7 @@ import { isStaticConfig } from "@chronik-effect/client/admin/KafkaTexts.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { configPairOf } from "@chronik-effect/core/text/Pair.ts"
 import { alterConfigs } from "@chronik-effect/plans/kinds/ConfigKind.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
@@ -132,11 +133,11 @@ export async function describe(parsed: Parsed): Promise<number> {
 function valuesOf(parsed: Parsed): ReadonlyMap<string, string> {
   const values = new Map<string, string>()
   for (const text of parsed.flags.get("set") ?? []) {
-    const equals = text.indexOf("=")
-    if (equals <= 0) throw usage(`--set must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
-    const name = text.slice(0, equals).trim()
+    const pair = configPairOf(text)
+    if (pair === undefined) throw usage(`--set must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
+    const [name, value] = pair
     if (values.has(name)) throw new CliFailure(`--set names ${name} more than once. Remove the duplicate.`)
-    values.set(name, text.slice(equals + 1).trim())
+    values.set(name, value)
   }
   return values
 }

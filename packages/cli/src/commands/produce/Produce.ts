@@ -8,6 +8,7 @@ import type { Acks } from "@chronik-effect/client/produce/Produce.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { command, flagText } from "@chronik-effect/core/text/Command.ts"
+import { pairOf } from "@chronik-effect/core/text/Pair.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { makeSpreadTombstones } from "@chronik-effect/plans/kinds/Tombstones.ts"
 import { makeWriteChecks, type WriteAllowances, type WriteRejection } from "@chronik-effect/plans/kinds/WriteChecks.ts"
@@ -32,10 +33,10 @@ const bytesOf = (text: string | undefined): Uint8Array | undefined =>
   text === undefined ? undefined : new TextEncoder().encode(text.replaceAll("\\t", "\t"))
 
 function inputFormatOf(parsed: Parsed): InputFormat {
-  const headers: Array<RecordHeader> = (parsed.flags.get("header") ?? []).map((pair) => {
-    const equals = pair.indexOf("=")
-    if (equals <= 0) throw usage(`--header must be NAME=VALUE, such as source=shop, but is "${pair}".`)
-    return { key: pair.slice(0, equals), value: new TextEncoder().encode(pair.slice(equals + 1)) }
+  const headers: Array<RecordHeader> = (parsed.flags.get("header") ?? []).map((text) => {
+    const pair = pairOf(text)
+    if (pair === undefined) throw usage(`--header must be NAME=VALUE, such as source=shop, but is "${text}".`)
+    return { key: pair[0], value: new TextEncoder().encode(pair[1]) }
   })
   const keySeparator = bytesOf(textOf(parsed, "key-separator"))
   if (keySeparator?.length === 0)

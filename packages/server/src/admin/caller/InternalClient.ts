@@ -116,7 +116,7 @@ export const pageOf = Effect.fnUntraced(function* <A>(
   nameOf: (one: A) => string,
   { limit = LIMIT, search = "" }: { readonly limit?: number | undefined; readonly search?: string | undefined }
 ): Effect.fn.Return<{ readonly page: ReadonlyArray<A>; readonly leftOut: number }> {
-  const wanted = search.toLowerCase()
+  const wanted = search.trim().toLowerCase()
   const found = yield* inSlices(filtering(all, (one) => nameOf(one).toLowerCase().includes(wanted)))
   const sorted = yield* inSlices(sorting(found, (a, b) => (nameOf(a) < nameOf(b) ? -1 : 1)))
   const page = sorted.slice(0, Math.max(0, limit))

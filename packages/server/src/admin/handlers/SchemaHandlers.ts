@@ -4,6 +4,7 @@ import { ifMissing, type RegistryError, rejected } from "@chronik-effect/client/
 import { RegistryClient, type SchemaBody } from "@chronik-effect/client/registry/RegistryClient.ts"
 import { InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { SCHEMA_TYPES } from "@chronik-effect/schemas/model/SchemaFormat.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
 import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { Effect } from "effect"
@@ -31,13 +32,15 @@ export const withRegistry = <A>(
     ? Effect.fail(new InvalidInput({ message: NO_REGISTRY }))
     : Effect.mapError(call(new RegistryClient(registry.transport)), fromRegistry)
 
-const bodyOf = ({ schema, type, references = [] }: Input<"RegisterSchema">): Effect.Effect<SchemaBody, InvalidInput> =>
-  type !== undefined
-    ? Effect.succeed({ type, schema, references })
-    : Effect.mapBoth(Effect.fromResult(inferType(schema, { option: '"type"' })), {
-        onSuccess: (inferred) => ({ type: inferred, schema, references }),
-        onFailure: (why) => new InvalidInput({ message: `The schema ${why}` })
-      })
+function bodyOf({ schema, type, references = [] }: Input<"RegisterSchema">): Effect.Effect<SchemaBody, InvalidInput> {
+  const stated = SCHEMA_TYPES.find((one) => one === type)
+  // An external registry may know further types.
+  if (type !== undefined && stated === undefined) return Effect.succeed({ type, schema, references })
+  return Effect.mapBoth(Effect.fromResult(inferType(schema, { stated, option: '"type"' })), {
+    onSuccess: (inferred) => ({ type: inferred, schema, references }),
+    onFailure: (why) => new InvalidInput({ message: `The schema ${why}` })
+  })
+}
 
 const listSubjects = Effect.fnUntraced(function* (client: RegistryClient, request: Input<"Subjects">) {
   const { page, leftOut } = yield* pageOf(yield* client.subjects(), (name) => name, request)

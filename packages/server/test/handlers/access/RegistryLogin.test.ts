@@ -15,10 +15,20 @@ const logIn = (authenticator: Authenticator | undefined, header: string | undefi
 
 it.each([
   [`basic  ${btoa("alice:a:b")}  `, "alice with a:b"],
+  [`sasl-plain ${btoa("\0team:ci\0a:b")}`, "team:ci with a:b"],
   ["BEARER a.b", "a.b"]
 ])("accepts %s", (header, name) => {
   expect(Effect.runSync(logIn(echo, header)).name).toBe(name)
 })
+
+it.each(["root\0alice\0secret", "\0alice\0secret\0x", "\0\0secret", "alice:secret"])(
+  "rejects the PLAIN message %j",
+  (text) => {
+    expect(Effect.runSync(Effect.flip(logIn(echo, `SASL-PLAIN ${btoa(text)}`))).message).toContain(
+      "Send Basic credentials"
+    )
+  }
+)
 
 // NUL separates the fields of SASL PLAIN.
 const malformed = ["alice", "alice:", ":secret", "root\0alice:secret", "alice:secret\0x"]
