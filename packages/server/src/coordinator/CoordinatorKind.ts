@@ -11,8 +11,10 @@ export interface EncodedRecord {
 }
 
 /** Observes one loaded state machine. */
-export interface MachineWatcher<Command> {
+export interface MachineWatcher<Command, Record = unknown> {
   readonly decided: (command: Command) => void
+  /** Called for each committed record, before it changes the state. */
+  readonly replaying?: (record: Record, command: Command | undefined) => void
   readonly roundEnded: () => void
   /** Called when the shard closes or has a defect. Must not throw. */
   readonly discarded: (errorCode: ErrorCode) => void
@@ -39,7 +41,7 @@ export interface CoordinatorKind<Machine, Command, Record, Response> {
   readonly onStateChanged?: (machine: Machine, log: CoordinatorLog) => void
   /** Returns the error response for a command that never reached the state machine. */
   readonly rejection: (command: Command, errorCode: ErrorCode) => Response
-  readonly watch?: (machine: Machine) => MachineWatcher<Command>
+  readonly watch?: (machine: Machine) => ReadonlyArray<MachineWatcher<Command, Record>>
   /** Describes why the state machine has not responded to a command yet. Undefined if only a write is missing. */
   readonly waitsFor?: (machine: Machine, command: Command) => string | undefined
   /** Describes what ended that wait. Called when a later command, timeout or commit produces the response. */

@@ -100,7 +100,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   #writer: DecisionWriter<Machine, Command, Record, Response> | undefined
   /** The state machine's place in the account. It belongs to the scope of the actor's run. */
   #ledger: Ledger | undefined
-  #watcher: MachineWatcher<Command> | undefined
+  #watchers: ReadonlyArray<MachineWatcher<Command, Record>> = []
   /** Why the last attempt to load failed. */
   #loadFailure: NodeReason | undefined
   #closed: ErrorCode = ErrorCode.NONE
@@ -256,7 +256,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       Effect.flatMap(({ writer, ledger }) => {
         this.#writer = writer
         this.#ledger = ledger
-        this.#watcher = this.#kind.watch?.(writer.machine)
+        this.#watchers = this.#kind.watch?.(writer.machine) ?? []
+        writer.watchers = this.#watchers
         this.#loadFailure = undefined
         const now = this.#now()
         this.#lastRoundMs = now.timerMs
@@ -322,7 +323,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#ledger!.caller = message._tag === "Ask" ? message.call.caller : undefined
     const decision = machine.decide(ticket, command, this.#round.now)
     this.#decided(ticket, command, decision)
-    this.#watcher?.decided(command)
+    for (const watcher of this.#watchers) watcher.decided(command)
     if (message._tag === "Tell") return
     this.#asks.set(ticket, message)
     if (!decision.responses.some((response) => response.ticket === ticket)) {
@@ -363,7 +364,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       for (const { call, respond } of reads) if (!call.isDone) respond(writer.machine)
       if (this.#writer !== writer) return Effect.void
       this.#settle()
-      this.#watcher?.roundEnded()
+      for (const watcher of this.#watchers) watcher.roundEnded()
       const deadline = writer.machine.nextDeadline()
       const intervalMs = writer.machine.postpone === undefined ? Number.POSITIVE_INFINITY : ROUND_INTERVAL_MS
       if (deadline !== undefined) this.#alarm.set(Math.min(deadline, this.#lastRoundMs + intervalMs))
@@ -415,8 +416,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#loaded.closeUnsafe()
     this.#writer?.discard()
     this.#writer = undefined
-    this.#watcher?.discarded(errorCode)
-    this.#watcher = undefined
+    for (const watcher of this.#watchers) watcher.discarded(errorCode)
+    this.#watchers = []
     this.#round = undefined
     this.#sweeps = new Sweeps()
     this.#scans = []

@@ -16,7 +16,7 @@ import type { Moment } from "@chronik-effect/core/model/Moment.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
-import type { CoordinatorKind, EncodedRecord } from "./CoordinatorKind.ts"
+import type { CoordinatorKind, EncodedRecord, MachineWatcher } from "./CoordinatorKind.ts"
 import { BATCH_OVERHEAD_BYTES, bytesOf, type CoordinatorLog } from "./CoordinatorLog.ts"
 
 interface Decided<Command, Record, Response> {
@@ -32,6 +32,7 @@ interface Decided<Command, Record, Response> {
 
 export class DecisionWriter<Machine, Command, Record, Response> {
   readonly machine: Machine & CoordinatorMachine<Command, Record, Response>
+  watchers: ReadonlyArray<MachineWatcher<Command, Record>> = []
   readonly #log: CoordinatorLog
   readonly #kind: CoordinatorKind<Machine, Command, Record, Response>
   readonly #now: () => Moment
@@ -170,9 +171,10 @@ export class DecisionWriter<Machine, Command, Record, Response> {
   #onCommitted(part: ReadonlyArray<Decided<Command, Record, Response>>): void {
     const now = this.#now()
     const responses: Array<TicketResponse<Response>> = []
-    for (const { decision } of part) {
+    for (const { decision, command } of part) {
       for (const response of decision.responses) responses.push(response)
       for (const record of decision.records) {
+        for (const watcher of this.watchers) watcher.replaying?.(record, command)
         for (const response of this.machine.replay(record, now).responses) responses.push(response)
         this.#kind.committed?.(record)
       }

@@ -63,6 +63,8 @@ import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
 import type { Observability } from "../observe/Observability.ts"
+import type { Passages } from "../observe/Passages.ts"
+import { FlightRecorder } from "../observe/Recorder.ts"
 import { makeSpans, type Spans } from "../observe/Spans.ts"
 import type { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorKind } from "./CoordinatorKind.ts"
@@ -70,6 +72,7 @@ import { type ListResult, makeCoordinatorRuntime, type Serving } from "./Coordin
 import type { CoordinatorShard } from "./CoordinatorShard.ts"
 import { isEssential } from "./EssentialWrites.ts"
 import { groupEnvironment } from "./GroupEnvironment.ts"
+import { watchPassages } from "./GroupPassages.ts"
 import { watchRebalances } from "./RebalanceSpans.ts"
 import { makeRegularExpressions, type RegularExpressions } from "./RegularExpressions.ts"
 
@@ -212,7 +215,7 @@ const groupKind = (
   expressions: RegularExpressions,
   authorizer: Authorizer | undefined,
   events: EventLog,
-  spans: Spans,
+  { spans, passages }: { readonly spans: Spans; readonly passages: Passages },
   ages: Omit<OffsetRetention, "offsetsRetentionMs">
 ): CoordinatorKind<GroupMachine, GroupCommand, GroupRecord, GroupResult> => ({
   makeMachine: (room) =>
@@ -230,7 +233,7 @@ const groupKind = (
   decode: decodeGroupRecord,
   committed: (record) => logRebalance(events, record),
   rejection,
-  watch: (machine) => watchRebalances(spans, machine),
+  watch: (machine) => [watchRebalances(spans, machine), watchPassages(passages, machine)],
   waitsFor: rebalanceWaitsFor,
   waitedFor: rebalanceWaitedFor
 })
@@ -265,7 +268,8 @@ const make = Effect.gen(function* () {
   const ages = { skippedSinceMs: (at: number): number => skipped.sinceMs(at, "offsets") }
   const events = yield* Events
   const { noteAttempt, rejections } = watchRejections(events)
-  const kind = groupKind(metadata, expressions, authorizer, events, yield* makeSpans, ages)
+  const observers = { spans: yield* makeSpans, passages: (yield* FlightRecorder).passages }
+  const kind = groupKind(metadata, expressions, authorizer, events, observers, ages)
   const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
 
   yield* startHousekeeping(runtime.shards)

@@ -87,6 +87,8 @@ export class ResponseWait {
   }
 
   end(): void {
+    if (this.#texts.stage === "throttle")
+      this.#recorder.passages.throttled(this.#connection, this.#sinceMicros, monotonicMicros())
     if (this.#request === undefined) return
     const { row, clientId } = this.#request
     const wait = { stage: this.#texts.stage, by: `client ${clientId ?? "(unnamed)"}`, text: this.#texts.past() }

@@ -27,6 +27,7 @@ import { CommitHistory } from "./CommitHistory.ts"
 import { type Cut, Hour } from "./Hour.ts"
 import { loopWatch } from "./LoopWatch.ts"
 import { type EntryTimes, MetadataHistory } from "./MetadataHistory.ts"
+import { Passages } from "./Passages.ts"
 import { PAUSE_MICROS_MIN, type Pause, type PauseSource, Pauses } from "./Pauses.ts"
 import { At, COLUMNS, endOf, latencyMicros, minuteEndOf, Ring, startOf } from "./Rows.ts"
 import type { Handling, PastWait, Wait } from "./Waits.ts"
@@ -126,6 +127,7 @@ export class Recorder {
   readonly metadata = new MetadataHistory()
   readonly work: WorkHistory
   readonly startedMicros = monotonicMicros()
+  readonly passages = new Passages()
   readonly #commits = new CommitHistory()
   readonly #pauses: Pauses
   readonly #acknowledgments = new Acknowledgments()

@@ -96,6 +96,7 @@ export class Append implements Waiter {
   importSource = ""
   /** The id of the log that the batch was appended to. */
   logId = 0
+  leaderEpoch = -1
   /** The batch's address in the write-ahead log, or -1 if it was not written there (a duplicate, for example). */
   address = -1
   isPatient = false

@@ -68,6 +68,7 @@ export class Appender {
     append.endOffset = endOffset
     append.appendedMicros = nowMicros
     append.logId = store.logId
+    append.leaderEpoch = commit.appendEpoch
     append.address = address
     commit.appended(append)
     if (producer !== NO_PRODUCER_ID) {

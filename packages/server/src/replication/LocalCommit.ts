@@ -1,6 +1,7 @@
 /** The commit path of a standalone node: this node leads every partition, and everything durable is committed. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Deferred, Effect, Exit } from "effect"
+import { OWN_DISK } from "../observe/Passages.ts"
 import { type Append, AppendFailed, type AppendWait, waitForLocalDisk } from "./Append.ts"
 import type { CommitPath, DeletionReply } from "./CommitPath.ts"
 import type { PartitionState } from "./PartitionState.ts"
@@ -61,9 +62,12 @@ export class LocalCommit implements CommitPath {
     if (append.acks !== 0) this.#state.waiters.push(append)
   }
 
-  durable(endOffset: number): void {
-    const { watermarks } = this.#state
-    if (watermarks.committed(endOffset)) this.#state.committed(watermarks.highWatermark, ErrorCode.NONE)
+  durable(endOffset: number, nowMicros: number): void {
+    const { watermarks, passages, store } = this.#state
+    const before = watermarks.highWatermark
+    if (!watermarks.committed(endOffset)) return
+    passages.durable(store.logId, before, endOffset, nowMicros, OWN_DISK)
+    this.#state.committed(endOffset, ErrorCode.NONE)
   }
 
   startAt(offset: number): void {

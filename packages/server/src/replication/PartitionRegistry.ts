@@ -16,6 +16,7 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Measures } from "../observe/Measures.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
+import { FlightRecorder } from "../observe/Recorder.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import { Wal } from "../storage/wal/Wal.ts"
 import type { Fork } from "./Appender.ts"
@@ -74,6 +75,7 @@ const makeParts = Effect.gen(function* () {
     fork,
     nowMillis: (): number => clock.currentTimeMillisUnsafe(),
     measures: yield* Measures,
+    passages: (yield* FlightRecorder).passages,
     steps: yield* makeReplicaSteps,
     failures: new FailedReplicas(nodeId, stores.kept, yield* NodeHealth)
   }
@@ -142,8 +144,8 @@ export class PartitionRegistry {
       settings: () => hosted.settings
     })
     const tier = tierOf(this.parts.metadata.image(), topic.topicId, image.partition)
-    const { wal, proposer, nowMillis } = this.parts
-    const shared = { wal, batches: proposer.batches, nowMillis }
+    const { wal, proposer, passages, nowMillis } = this.parts
+    const shared = { wal, batches: proposer.batches, passages, nowMillis }
     return new PartitionState(store, { ...configOf(image, hosted.settings), tier }, shared)
   }
 

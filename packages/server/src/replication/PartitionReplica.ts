@@ -18,6 +18,7 @@ import { Deferred, Effect, Exit } from "effect"
 import type { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import { OWN_DISK } from "../observe/Passages.ts"
 import { type Append, AppendFailed, type AppendWait, type QueueReason, waitForLocalDisk } from "./Append.ts"
 import type { CommitPath, DeletionReply, ReplicaSignal } from "./CommitPath.ts"
 import { FollowerReads, type ReadingReplica, type ReadParts } from "./FollowerReads.ts"
@@ -211,7 +212,9 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   durable(sequence: number, nowMicros: number): void {
     const { replica } = this.#hosted
     const { localWaiters } = this.#state
+    const before = replica.watermarks.highWatermark
     this.#parts.node.hostedReplicas.durable(this.#hosted, sequence, this.#parts.msAt(nowMicros))
+    this.#noteCommit(before, nowMicros, OWN_DISK)
     if (localWaiters.size > 0) localWaiters.completeBelow(replica.durablePosition.offset)
     this.#parts.node.wake()
   }
@@ -245,8 +248,18 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     if (signal._tag === "ReviewStanding") return this.#reviewStanding()
     if (signal._tag === "EntryAcknowledged") this.#record(signal.from.node, signal.entry.endOffset, nowMicros)
     else if (signal._tag === "Acknowledgement") this.#record(signal.from.node, signal.verified.offset, nowMicros)
+    const before = this.#state.watermarks.highWatermark
     this.#parts.node.hostedReplicas.step(this.#hosted, signal, this.#parts.msAt(nowMicros))
-    if (signal._tag === "Exited") this.#reviewStanding()
+    if (signal._tag === "EntryAcknowledged" || signal._tag === "Acknowledgement")
+      this.#noteCommit(before, nowMicros, signal.from.node)
+    else if (signal._tag === "Exited") this.#reviewStanding()
+  }
+
+  /** Notes whose write has moved the leader's high watermark from `before`, if it has moved. */
+  #noteCommit(before: number, nowMicros: number, by: number): void {
+    const { watermarks, passages, store } = this.#state
+    if (watermarks.highWatermark > before && this.isLeader)
+      passages.durable(store.logId, before, watermarks.highWatermark, nowMicros, by)
   }
 
   /** Ends the requests that this replica's standing no longer lets it hold. */

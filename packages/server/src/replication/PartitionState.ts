@@ -14,6 +14,7 @@ import { WaiterQueue } from "@chronik-effect/core/proposer/WaiterQueue.ts"
 import { NO_PRODUCER_ID, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import type { Passages } from "../observe/Passages.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 import type { Append } from "./Append.ts"
@@ -34,6 +35,7 @@ export interface PartitionConfig {
 export interface SharedParts {
   readonly wal: Wal["Service"]
   readonly batches: Batches
+  readonly passages: Passages
   readonly nowMillis: () => number
 }
 
@@ -60,12 +62,14 @@ export class PartitionState {
   /** The highest offset that was committed before this replica had the records below it. */
   copiedEnd = 0
   readonly arrivals: Arrivals
+  readonly passages: Passages
   /** When this node learned of the current leader epoch. */
   epochStartMs: number
   /** A shortcut to `store.producers.transactions`. Each commit checks it, and the long way costs two cache misses. */
   readonly #transactionTable: TransactionTable
 
-  constructor(store: PartitionStore, config: PartitionConfig, { wal, batches, nowMillis }: SharedParts) {
+  constructor(store: PartitionStore, config: PartitionConfig, { wal, batches, passages, nowMillis }: SharedParts) {
+    this.passages = passages
     this.store = store
     this.config = config
     this.wal = wal
@@ -82,7 +86,12 @@ export class PartitionState {
   }
 
   updateLastStableOffset(): void {
-    if (!this.#transactionTable.isEmpty) this.transactions.updateLastStableOffset(this.watermarks)
+    if (this.#transactionTable.isEmpty) return
+    const { watermarks } = this
+    const held = watermarks.lastStableOffset
+    this.transactions.updateLastStableOffset(watermarks)
+    if (watermarks.lastStableOffset > held)
+      this.passages.stable(this.store.logId, held, watermarks.lastStableOffset, monotonicMicros())
   }
 
   /** Completes the appends below the new high watermark with `errorCode`, and wakes the readers that now have enough. */

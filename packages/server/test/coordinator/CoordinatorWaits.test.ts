@@ -139,7 +139,7 @@ virtual("loading and each rebalance have a span, which also ends if the shard cl
     const made = yield* makeSpans
     const shard = yield* openShard(new MemoryLog(), {
       ...groupKind,
-      watch: (machine) => watchRebalances(made, machine)
+      watch: (machine) => [watchRebalances(made, machine)]
     })
     yield* shard.ask(join("a"))
     expect(seen()[1]).toEqual(["group rebalance", "Started", undefined])

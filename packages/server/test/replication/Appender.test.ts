@@ -4,6 +4,7 @@ import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import { partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
+import { Passages } from "@chronik-effect/server/observe/Passages.ts"
 import { Append, DeferredAppend } from "@chronik-effect/server/replication/Append.ts"
 import { LocalCommit } from "@chronik-effect/server/replication/LocalCommit.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
@@ -230,7 +231,7 @@ describe("a standalone partition", () => {
       Effect.gen(function* () {
         const { node, partition, state } = yield* standalone
         yield* beginTransaction(partition)
-        const parts = { ...node, batches: node.proposer.batches, nowMillis: state.nowMillis }
+        const parts = { ...node, batches: node.proposer.batches, passages: new Passages(), nowMillis: state.nowMillis }
         const { watermarks } = new PartitionState(state.store, state.config, parts)
         expect(watermarks).toMatchObject({ highWatermark: 1, lastStableOffset: 0 })
       })

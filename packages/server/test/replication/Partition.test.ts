@@ -3,6 +3,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Actor } from "@chronik-effect/server/actor/Actor.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
+import { Passages } from "@chronik-effect/server/observe/Passages.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
 import type { ReplicaSignal } from "@chronik-effect/server/replication/CommitPath.ts"
 import { LocalCommit } from "@chronik-effect/server/replication/LocalCommit.ts"
@@ -115,7 +116,7 @@ describe("Partition", () => {
         if (!isReadable) disk.reject = (operation) => (operation === "read" ? "EIO" : undefined)
         const settings: TopicSettings = { ...SETTINGS, timestampType: "LogAppendTime" }
         const config = { leaderEpoch: 0, replicas: 1, inSyncReplicas: 1, settings }
-        const state = new PartitionState(store, config, { ...world, nowMillis: () => 1_000 })
+        const state = new PartitionState(store, config, { ...world, passages: new Passages(), nowMillis: () => 1_000 })
         const spawn = yield* Actor.spawner
         const commit = new LocalCommit(state)
         const partition = new Partition({ internal: false, state, commit, spawn, fork: Effect.runFork })

@@ -5,6 +5,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Actor } from "@chronik-effect/server/actor/Actor.ts"
+import { Passages } from "@chronik-effect/server/observe/Passages.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
 import * as BatchProposerModule from "@chronik-effect/server/replication/BatchProposer.ts"
 import { BatchProposer } from "@chronik-effect/server/replication/BatchProposer.ts"
@@ -65,7 +66,7 @@ export const startNode = (
       return new PartitionState(
         store,
         { leaderEpoch, replicas: 1, inSyncReplicas: 1, settings: SETTINGS },
-        { wal, batches: proposer.batches, nowMillis }
+        { wal, batches: proposer.batches, passages: new Passages(), nowMillis }
       )
     }
     const add = (state: PartitionState, commit: CommitPath = new LocalCommit(state)) => {

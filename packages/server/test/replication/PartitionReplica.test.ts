@@ -7,6 +7,7 @@ import type { ReplicaWrite } from "@chronik-effect/core/replication/Output.ts"
 import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
 import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
 import { Actor } from "@chronik-effect/server/actor/Actor.ts"
+import { Passages } from "@chronik-effect/server/observe/Passages.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { CatchUpThrottle } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
 import { Partition } from "@chronik-effect/server/replication/Partition.ts"
@@ -59,7 +60,7 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
       drop: nothing
     }
     const config = { leaderEpoch: 0, replicas: 1, inSyncReplicas: 1, settings: SETTINGS }
-    const state = new PartitionState(store, config, { ...world, nowMillis: () => 0 })
+    const state = new PartitionState(store, config, { ...world, passages: new Passages(), nowMillis: () => 0 })
     const spawn = yield* Actor.spawner
     const replica = new PartitionReplica(
       state,

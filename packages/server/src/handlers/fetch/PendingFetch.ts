@@ -6,6 +6,7 @@ import { FetchApi, type FetchRequest } from "@chronik-effect/core/protocol/messa
 import { ByteWait, type ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { NODE } from "@chronik-effect/core/security/Principal.ts"
 import { Cause, Effect } from "effect"
+import { ADMIN_CLIENT_ID } from "../../access/Audit.ts"
 import { logAssertion } from "../../actor/Assertions.ts"
 import type { Deadline } from "../../actor/Deadlines.ts"
 import { afterCallback, afterMillis, type EndOfTickTask, monotonicMicros } from "../../io/process/EventLoopTick.ts"
@@ -481,6 +482,19 @@ export class PendingFetch implements EndOfTickTask, Handling {
     this.#context.gathered(offsets, hasBacklog)
   }
 
+  /** The admin port's own reads are no part of a record's way. */
+  #noteFetched(reads: ReadonlyArray<PartitionRead>): void {
+    const { connection, clientId } = this.#request
+    const { passages, enabled } = this.#services.recorder
+    if (!enabled || clientId === ADMIN_CLIENT_ID) return
+    const reader = passages.readerOf(connection, clientId, connection.remoteAddress)
+    const nowMicros = monotonicMicros()
+    for (const { partition, target, read } of reads) {
+      if (partition !== undefined && read !== undefined && read.bytes > 0)
+        passages.fetched(reader, partition.logId, target.fetchOffset, read.nextOffset, nowMicros)
+    }
+  }
+
   #respond(reads: ReadonlyArray<PartitionRead>): void {
     assert(this.#phase === "reading" && this.#deadline === undefined, "a fetch must stop waiting before it responds")
     this.#end()
@@ -504,6 +518,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
       isConsumer
     )
     this.#services.budget.charge(bytes)
+    if (bytes > 0 && isConsumer) this.#noteFetched(reads)
     if (this.#context.isWide) this.#reportGathered(reads)
     this.#measure(isConsumer ? bytes : 0, errorCode, reads[0]?.partition ?? this.#firstPartition())
     const { sessionId } = this.#context

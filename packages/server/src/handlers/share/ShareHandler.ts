@@ -33,6 +33,7 @@ import { makeRecordAccess, shareAccessCheck } from "../access/RecordAccess.ts"
 import { makeCurrentLeaders } from "../request/CurrentLeaders.ts"
 import type { HotHandler } from "../request/Handler.ts"
 import { bodyOf } from "../request/RequestBody.ts"
+import { makeSharePassages } from "./SharePassages.ts"
 
 const MEMBER_ID_LENGTH_MAX = 36
 /** The longest delay of SHARE_SESSION_LIMIT_REACHED, which keeps a client from retrying in a tight loop. */
@@ -87,6 +88,7 @@ export const makeShareHandler = Effect.fnUntraced(function* <
   const { image } = yield* MetadataStore
   const access = yield* makeRecordAccess
   const respond = yield* makeResponder(shareApi)
+  const notePassages = yield* makeSharePassages
   const fork = yield* FiberSet.makeRuntime<never, void, never>()
 
   const handle = (request: Request, body: Req, handling: ShareHandling): Effect.Effect<ShareResult> => {
@@ -132,8 +134,12 @@ export const makeShareHandler = Effect.fnUntraced(function* <
     handleHot: (request) => {
       const handling = new ShareHandling()
       request.handling = handling
-      handle(request, codecOf(api.request, request.apiVersion).decode(bodyOf(request)), handling).pipe(
-        Effect.map((result) => respond(request, result, handling.polledMicros)),
+      const body = codecOf(api.request, request.apiVersion).decode(bodyOf(request))
+      handle(request, body, handling).pipe(
+        Effect.map((result) => {
+          notePassages(request, body, result)
+          return respond(request, result, handling.polledMicros)
+        }),
         Effect.catchCause((cause) => {
           request.close(`the ${api.name} handler failed because of a bug in the broker; please report it`)
           return Effect.logError(`The ${api.name} handler failed: ${Cause.pretty(cause)}`)

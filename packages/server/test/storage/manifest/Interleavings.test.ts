@@ -1,5 +1,6 @@
 /** Orders of events that random crashes rarely reach: background work that finishes late, and faults that combine. */
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Passages } from "@chronik-effect/server/observe/Passages.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { PartitionState } from "@chronik-effect/server/replication/PartitionState.ts"
 import { ReplicaWriter } from "@chronik-effect/server/replication/ReplicaWriter.ts"
@@ -196,7 +197,7 @@ describe("a truncation inside a compacted range that spans the start of an epoch
         const { disk, world, store } = yield* compacted
         const config = { leaderEpoch: 2, replicas: 3, inSyncReplicas: 3, settings: COMPACTS }
         const writes = new ReplicaWrites(world.wal, yield* Queue.unbounded<void>(), () => {})
-        const state = new PartitionState(store, config, { ...world, nowMillis: () => 1000 })
+        const state = new PartitionState(store, config, { ...world, passages: new Passages(), nowMillis: () => 1000 })
         const writer = new ReplicaWriter(state, { writes, recorder: new Recorder() }, (queued) => writer.run(queued))
         writer.write(1, { _tag: "Truncate", to: { epoch: 2, offset: 4 } })
         yield* world.close

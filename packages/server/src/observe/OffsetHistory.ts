@@ -1,0 +1,135 @@
+/**
+ * Remembers when ranges of offsets passed some point, in a fixed number of rows.
+ *
+ * A row that leaves one ring buffer moves to the next, where it merges with the range that it continues. A busy
+ * partition therefore makes the times of other partitions coarser long before it makes them unknown. A ring is
+ * allocated on its first use, and after that, adding a row allocates nothing.
+ */
+
+const ROWS = 8_192
+/** Per ring, the longest time that one row may span. */
+const GRAINS_MICROS = [1_000, 50_000, 1_000_000, 30_000_000]
+const SLOTS = 2_048
+
+const COLUMNS = 10
+const KEY = 0
+const WHO = 1
+const FROM = 2
+const END = 3
+const FIRST = 4
+const LAST = 5
+const FIRST_END = 6
+const DETAIL = 7
+const DETAIL_MIN = 8
+const DETAIL_MAX = 9
+
+/** The offsets from `from` up to `end`. Those below `firstEnd` passed at `firstMicros`, with exactly `detail`. */
+export interface Passage<Subject> {
+  readonly who: number
+  readonly subject: Subject | undefined
+  readonly from: number
+  readonly firstEnd: number
+  readonly end: number
+  readonly firstMicros: number
+  readonly lastMicros: number
+  readonly detail: number
+  readonly detailMin: number
+  readonly detailMax: number
+}
+
+class Level<Subject> {
+  readonly rows = new Float64Array(ROWS * COLUMNS)
+  readonly subjects: Array<Subject | undefined> = new Array(ROWS).fill(undefined)
+  /** By a hash of key and `who`, the place of the newest row. A collision only prevents a merge. */
+  readonly #newest = new Uint16Array(SLOTS)
+  readonly #depth: number
+  readonly #grainMicros: number
+  next: Level<Subject> | undefined
+  count = 0
+
+  constructor(depth: number) {
+    this.#depth = depth
+    this.#grainMicros = GRAINS_MICROS[depth]!
+  }
+
+  /** Takes the row at `at` in `source`. */
+  take(source: Float64Array, at: number, subject: Subject | undefined): void {
+    const { rows } = this
+    const slot = ((source[at + KEY]! | 0) + Math.imul(source[at + WHO]!, 613)) & (SLOTS - 1)
+    const open = this.#newest[slot]! * COLUMNS
+    if (
+      this.count > 0 &&
+      rows[open + END] === source[at + FROM] &&
+      rows[open + KEY] === source[at + KEY] &&
+      rows[open + WHO] === source[at + WHO] &&
+      source[at + LAST]! - rows[open + FIRST]! <= this.#grainMicros &&
+      source[at + FIRST]! >= rows[open + FIRST]! &&
+      this.subjects[open / COLUMNS] === subject
+    ) {
+      rows[open + END] = source[at + END]!
+      if (source[at + LAST]! > rows[open + LAST]!) rows[open + LAST] = source[at + LAST]!
+      if (source[at + DETAIL_MIN]! < rows[open + DETAIL_MIN]!) rows[open + DETAIL_MIN] = source[at + DETAIL_MIN]!
+      if (source[at + DETAIL_MAX]! > rows[open + DETAIL_MAX]!) rows[open + DETAIL_MAX] = source[at + DETAIL_MAX]!
+      return
+    }
+    const place = this.count % ROWS
+    if (this.count++ >= ROWS && this.#depth + 1 < GRAINS_MICROS.length) {
+      this.next ??= new Level(this.#depth + 1)
+      this.next.take(rows, place * COLUMNS, this.subjects[place])
+    }
+    for (let column = 0; column < COLUMNS; column++) rows[place * COLUMNS + column] = source[at + column]!
+    if (this.subjects[place] !== subject) this.subjects[place] = subject
+    this.#newest[slot] = place
+  }
+}
+
+export class OffsetHistory<Subject> {
+  readonly #row = new Float64Array(COLUMNS)
+  #first: Level<Subject> | undefined
+
+  /** The parameters are positional, because an object would be allocated for each request. */
+  add(key: number, who: number, from: number, end: number, atMicros: number, detail: number, subject?: Subject): void {
+    const row = this.#row
+    row[KEY] = key
+    row[WHO] = who
+    row[FROM] = from
+    row[END] = row[FIRST_END] = end
+    row[FIRST] = row[LAST] = atMicros
+    row[DETAIL] = row[DETAIL_MIN] = row[DETAIL_MAX] = detail
+    this.#first ??= new Level(0)
+    this.#first.take(row, 0, subject)
+  }
+
+  /** The time up to which rows may have been dropped, or 0 if none was. */
+  get forgottenMicros(): number {
+    let level = this.#first
+    while (level?.next !== undefined) level = level.next
+    return level === undefined || level.count <= ROWS ? 0 : level.rows[(level.count % ROWS) * COLUMNS + LAST]!
+  }
+
+  /** Returns the rows of a key, oldest first. With `offset`, only those that contain it. */
+  of(key: number, offset?: number): ReadonlyArray<Passage<Subject>> {
+    const found: Array<Passage<Subject>> = []
+    for (let level = this.#first; level !== undefined; level = level.next) {
+      const { rows, subjects, count } = level
+      for (let number = count - 1; number >= Math.max(0, count - ROWS); number--) {
+        const at = (number % ROWS) * COLUMNS
+        if (rows[at + KEY] !== key) continue
+        if (offset !== undefined && (offset < rows[at + FROM]! || offset >= rows[at + END]!)) continue
+        found.push({
+          who: rows[at + WHO]!,
+          subject: subjects[number % ROWS],
+          from: rows[at + FROM]!,
+          firstEnd: rows[at + FIRST_END]!,
+          end: rows[at + END]!,
+          firstMicros: rows[at + FIRST]!,
+          lastMicros: rows[at + LAST]!,
+          detail: rows[at + DETAIL]!,
+          detailMin: rows[at + DETAIL_MIN]!,
+          detailMax: rows[at + DETAIL_MAX]!
+        })
+      }
+    }
+    return found.reverse()
+  }
+}
