@@ -15,6 +15,7 @@ import { ClusterTiming } from "./actor/ClusterTiming.ts"
 import { supervise } from "./actor/Supervisor.ts"
 import { WallClock } from "./actor/WallClock.ts"
 import { serveTraces } from "./admin/traces/TraceCalls.ts"
+import { serveWays } from "./admin/way/OwnWay.ts"
 import { Archive } from "./archive/service/Archive.ts"
 import { BrokerLifecycle } from "./cluster/BrokerLifecycle.ts"
 import { watchCatchUp } from "./cluster/CatchUpWatch.ts"
@@ -306,6 +307,7 @@ const PeerServices = Layer.effectDiscard(
     const { isMember } = yield* PeerSwitch
     serveKafkaTunnels(yield* PeerTunnels, isMember, connectInProcess)
     yield* serveTraces
+    yield* serveWays
     yield* serveRebuildPlans
   })
 )

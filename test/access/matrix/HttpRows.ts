@@ -121,7 +121,7 @@ export const REGISTRY_ROWS: ReadonlyArray<RegistryRow> = [
 export const ADMIN_READS: ReadonlyArray<string> = `
   Status Cluster Topics Topic Configs Groups Group Quorum Transactions Transaction HangingTransactions Users Acls
   TestAcl DelegationTokens Quotas DiskUsage Features Producers Records SchemaRegistry Subjects Subject SchemaVersion
-  SchemaById Traces FollowTraces ClusterTraces FollowClusterTraces RecordRanges ScanRecords
+  SchemaById Traces FollowTraces ClusterTraces FollowClusterTraces RecordRanges ScanRecords RecordWay TraceWays
   InFlight ReplicaWrites Events Fibers Metrics Throughput AllowedCalls DevNodes Jobs`.match(/\w+/g)!
 
 export const ADMIN_POSTS: ReadonlyArray<string> = `

@@ -30,6 +30,7 @@ export async function samplesOf(owner: User, admin: User): Promise<Samples> {
     ...{ user: name, password: "another", owner: `User:${name}`, acls: [acl], entity: { user: name } },
     ...{ feature: "share.version", level: 1, lag: true, latest: true, follow: false, last: 1_000, all: true },
     decode: true,
+    traceId: "4bf92f3577b34da6a3ce929d0e0e4736",
     ...(await owner.result<{ tokenId: string }>("CreateDelegationToken", { owner: `User:${name}` }))
   }
   return {

@@ -21,6 +21,7 @@ import type * as TokenRpcs from "@chronik-effect/core/admin/TokenRpcs.ts"
 import type * as TopicRpcs from "@chronik-effect/core/admin/TopicRpcs.ts"
 import type * as TraceRpcs from "@chronik-effect/core/admin/TraceRpcs.ts"
 import type * as TransactionRpcs from "@chronik-effect/core/admin/TransactionRpcs.ts"
+import type * as WayRpcs from "@chronik-effect/core/admin/WayRpcs.ts"
 
 export type AclAsked = typeof AccessRpcs.AclAsked.Type
 export type AclView = typeof AccessRpcs.AclView.Type
@@ -100,3 +101,8 @@ export type TracesOfNodes = typeof TraceRpcs.TracesOfNodes.Type
 export type HangingTransaction = typeof TransactionRpcs.HangingTransaction.Type
 export type TransactionPlace = typeof TransactionRpcs.TransactionPlace.Type
 export type TransactionSummary = typeof TransactionRpcs.TransactionSummary.Type
+
+export type GroupWay = typeof WayRpcs.GroupWay.Type
+export type Way = typeof WayRpcs.Way.Type
+export type WayTime = typeof WayRpcs.WayTime.Type
+export type WayWait = typeof WayRpcs.WayWait.Type

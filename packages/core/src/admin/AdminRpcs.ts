@@ -53,6 +53,7 @@ import { CreateDelegationToken, DelegationTokens, ExpireDelegationToken, RenewDe
 import { AddPartitions, CheckTopic, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
 import { ClusterTraces, FollowClusterTraces, FollowTraces, InFlight, ReplicaWrites, Traces } from "./TraceRpcs.ts"
 import { AbortTransaction, HangingTransactions, Producers, Transaction, Transactions } from "./TransactionRpcs.ts"
+import { RecordWay, TraceWays } from "./WayRpcs.ts"
 
 /** The read-only calls. These may also be made with GET. */
 export class AdminViews extends RpcGroup.make(
@@ -90,6 +91,8 @@ export class AdminViews extends RpcGroup.make(
   FollowClusterTraces,
   InFlight,
   ReplicaWrites,
+  RecordWay,
+  TraceWays,
   Events,
   Fibers,
   Metrics,

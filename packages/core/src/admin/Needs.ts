@@ -145,6 +145,8 @@ const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
   FollowClusterTraces: inspect,
   InFlight: inspect,
   ReplicaWrites: inspect,
+  RecordWay: topic("READ", INSPECT),
+  TraceWays: (input) => [INSPECT, ...(input.topic === undefined ? [] : [onTopic("READ", input.topic)])],
   Events: inspect,
   Fibers: inspect,
   Metrics: inspect,

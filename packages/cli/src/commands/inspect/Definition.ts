@@ -25,6 +25,17 @@ export const insight: ReadonlyArray<Command> = [
       { name: "failed", doc: "Show requests that returned an error" },
       { name: "follow", alias: "f", doc: "Show each request as it completes" },
       { name: "in-flight", doc: "Show the requests that are waiting right now, and what each waits for" },
+      {
+        name: "record",
+        value: "TOPIC:PARTITION:OFFSET",
+        doc: "Show a record's way from its producer to each group's commit"
+      },
+      {
+        name: "trace-id",
+        value: "ID",
+        doc: "Show the way of each record with this trace ID or traceparent, within --since (default: 1h)"
+      },
+      { name: "group", value: "GROUP", doc: "With --record or --trace-id, show only this group" },
       { name: "api", value: "NAME", doc: "Show only this Kafka API, such as Produce, Fetch or JoinGroup" },
       { name: "topic", value: "TOPIC", doc: "Show only reads and writes of this topic" },
       { name: "client", synonym: "client-id", value: "ID", doc: "Show only requests with exactly this client ID" },
@@ -40,11 +51,13 @@ export const insight: ReadonlyArray<Command> = [
     ],
     flagGroups: {
       Flags: "slowest last failed follow in-flight json",
+      Records: "record trace-id group",
       Filters: "api topic client since slower-than",
       Nodes: "one-node node-timeout"
     },
     examples: [
       ["Show the most recent produce request", "chronik-effect trace --last --api Produce"],
+      ["Find out what a record waited for", "chronik-effect trace --record orders:0:42"],
       ["Find out what a hanging request is waiting for", "chronik-effect trace --in-flight"],
       ["Watch for requests that take 100 ms or longer", "chronik-effect trace --follow --slower-than 100ms"]
     ],

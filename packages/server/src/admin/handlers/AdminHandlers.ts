@@ -13,6 +13,7 @@ import { makeInternalClient } from "../caller/InternalClient.ts"
 import { type Allows, allowsOf } from "../caller/Permissions.ts"
 import { inFlightHandlers } from "../traces/InFlight.ts"
 import { traceHandlers } from "../traces/TraceHandlers.ts"
+import { wayHandlers } from "../way/WayHandlers.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
 import { allowedCallHandlers } from "./AllowedCalls.ts"
 import { archiveHandlers } from "./ArchiveHandlers.ts"
@@ -71,6 +72,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...quotaHandlers(kafka),
     ...recordHandlers(kafka, registry, streamLimit(streams, user !== undefined)),
     ...scanHandlers(kafka, registry, streamLimit(streams, user !== undefined)),
+    ...(yield* wayHandlers(kafka, allows, streamLimit(streams, user !== undefined))),
     ...produceHandlers(kafka, { registry, stampMs: (yield* WallClock).stampMs }),
     ...schemaHandlers(registry),
     ...(yield* traceHandlers),

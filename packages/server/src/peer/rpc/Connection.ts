@@ -157,6 +157,8 @@ export const acceptConnection = (
     DescribeRelease: to("DescribeRelease"),
     Traces: to("Traces"),
     ReplicaWrites: to("ReplicaWrites"),
+    WayInLog: to("WayInLog"),
+    WayInGroups: to("WayInGroups"),
     OwnInFlight: to("OwnInFlight"),
     NewTraces: to("NewTraces"),
     SearchTraces: to("SearchTraces"),

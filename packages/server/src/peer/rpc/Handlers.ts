@@ -22,6 +22,8 @@ const FIBERS = {
   ProducerAges: { name: "producer ages request", part: "peers", waits: {} },
   Traces: TRACES,
   ReplicaWrites: TRACES,
+  WayInLog: TRACES,
+  WayInGroups: { ...TRACES, waits: { deferred: "a coordinator" } },
   OwnInFlight: TRACES,
   NewTraces: TRACES,
   SearchTraces: TRACES,
