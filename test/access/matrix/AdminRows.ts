@@ -177,6 +177,8 @@ const CALL_ROWS: ReadonlyArray<AdminRow> = [
   rows(["Traces", "ClusterTraces", "InFlight", "Fibers", "Metrics", "Throughput", "DevNodes"], DESCRIBE),
   rows(["FollowTraces", "FollowClusterTraces"], DESCRIBE, [], () => ({ api: "Nothing" }), { allowed: "Nothing" }),
   rows("ReplicaWrites", DESCRIBE, [], () => ({ node: 1, writes: [] })),
+  rows("RecordWay", [...DESCRIBE, "READ topic"], RECORD, topic({ partition: 0, offset: 0 })),
+  rows("TraceWays", [...DESCRIBE, "READ topic"], RECORD, topic({ traceId: "4bf92f3577b34da6a3ce929d0e0e4736" })),
   rows("Events", DESCRIBE, [], () => ({ follow: false })),
   rows("DevOrder", ALTER, [], () => ({ node: 1, action: "kill" }), { allowed: "Only the nodes of" })
 ].flat()
