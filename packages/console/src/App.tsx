@@ -19,6 +19,7 @@ import { TopicPage } from "./pages/Topic.tsx"
 import { TopicsPage } from "./pages/Topics.tsx"
 import { TransactionPage, TransactionsPage } from "./pages/Transactions.tsx"
 import { UsersPage } from "./pages/Users.tsx"
+import { WayPage } from "./pages/Way.tsx"
 import { FilteredLists } from "./parts/Filtered.tsx"
 import { OldDataBanner, Unloaded } from "./parts/Notes.tsx"
 import { SchemasPage } from "./schemas/Schemas.tsx"
@@ -55,6 +56,7 @@ function Page({ place }: { readonly place: Route }) {
   if (page === "topics") return name === undefined ? <TopicsPage /> : <TopicPage key={name} topic={name} tab={tab} />
   if (page === "groups") return name === undefined ? <GroupsPage /> : <GroupPage key={name} group={name} />
   if (page === "requests") return <RequestsPage />
+  if (page === "ways") return <WayPage place={place.slice(1)} />
   if (page === "fibers") return <FibersPage />
   if (page === "configs") return <ConfigsPage />
   if (page === "schemas") return <SchemasPage place={place.slice(1)} />

@@ -15,6 +15,7 @@ import { recordCases } from "./RecordCases.ts"
 import { schemaCases } from "./SchemaCases.ts"
 import { shareCases } from "./ShareCases.ts"
 import { signInCases } from "./SignInCases.ts"
+import { wayCases } from "./WayCases.ts"
 
 const KEY = "s3cret"
 
@@ -172,6 +173,7 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
     recordCases(() => session)
     schemaCases(() => session)
     shareCases(() => session)
+    wayCases(() => session)
     accessCases(() => session)
     changeCases(() => session)
   })

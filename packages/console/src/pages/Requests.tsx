@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks"
 import type { Payload } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
 import { bytes, formatDuration, formatTime } from "../model/Format.ts"
-import { currentQuery, replaceQuery } from "../model/Route.ts"
+import { currentQuery, hrefOf, replaceQuery } from "../model/Route.ts"
 import { Bar, Choice } from "../parts/Fields.tsx"
 import { InFlight } from "../parts/InFlight.tsx"
 import { Empty, NodeProblems, Problem, Waiting } from "../parts/Notes.tsx"
@@ -71,6 +71,7 @@ export function RequestsPage() {
       <Bar>
         <Choice label="Show" value={order} options={ORDERS} onValue={setOrder} />
         <Choice label="API" value={api} options={API_CHOICES} onValue={setApi} />
+        <a href={hrefOf("ways")}>Find a record by its trace ID</a>
       </Bar>
       {order === "in-flight" ? <InFlight only={only} /> : <PolledTraces order={order} only={only} />}
     </>

@@ -22,6 +22,7 @@ import {
 } from "./Decoders.ts"
 import { ResendButtons, type Resending } from "./Resend.tsx"
 import { recordLink } from "./View.ts"
+import { WayLink } from "./WayLink.tsx"
 import { isTruncated, LISTED_BYTES_MAX, wholeRecord } from "./WholeRecord.ts"
 
 /** The number of characters that a row shows. A longer key gets its own box when the row is open. */
@@ -100,6 +101,7 @@ function Details({ record: listed, decoders, resending }: RowProps) {
       <div class="tools">
         <a href={link}>Link to this record</a>
         <CopyButton label="Copy record link" text={() => new URL(link, location.href).href} />
+        <WayLink record={record} />
         <ResendButtons record={listed} {...resending} />
       </div>
       <dl>

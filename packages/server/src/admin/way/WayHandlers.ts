@@ -47,8 +47,9 @@ class Nodes {
     const askOne = (node: number) =>
       Effect.match(this.#callNode(node, { _tag, payload }, FOLLOWER_TIMEOUT_MS), {
         onSuccess: (facts) => [facts],
-        onFailure: ({ message }) => {
-          this.problems.set(node, `The times and groups of node ${node} are missing. ${message}`)
+        onFailure: ({ state, message }) => {
+          const hint = state === "unreachable" ? " A node of release 0.2.0 also gives this error." : ""
+          this.problems.set(node, `The times and groups of node ${node} are missing. ${message}${hint}`)
           return []
         }
       })
