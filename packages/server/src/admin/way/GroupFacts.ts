@@ -52,7 +52,7 @@ function periodsOf(machine: GroupMachine, groupId: string, query: GroupQuery, si
 
 /** In an incremental rebalance, members go on with the partitions that they keep. */
 function stopsPartition(machine: GroupMachine, group: Group, query: GroupQuery, { fromMs, toMs }: Period): boolean {
-  if (group.type === "classic" && group.protocol?.includes("cooperative") !== true) return true
+  if (group.type === "classic" && group.protocolName?.includes("cooperative") !== true) return true
   const { topic, partition } = query
   if (toMs === null) return !assignedPartitions(group, machine.environment.topics()).get(topic)?.has(partition)
   const joins = machine.tenures.of(group.groupId)?.get(topic)?.get(partition)?.joinedMs ?? []
