@@ -163,7 +163,7 @@ groups:
         labels: { severity: warning, code: group-rebalancing }
         annotations:
           summary: "{{ $labels.group }} is rebalancing, and has not advanced in {{ $labels.topic }} for {{ $value | humanizeDuration }}"
-          description: 'Wait for the rebalance. If it lasts or repeats, look for a member that restarts, or that exceeds max.poll.interval.ms. A node whose memory is full also delays it. If the group runs or commits only now and then, raise its config max.record.wait.ms.'
+          description: 'Wait for the rebalance. If it lasts or repeats, "chronik-effect group describe" names its trigger. A node whose memory is full also delays it. If the group runs or commits only now and then, raise its config max.record.wait.ms.'
       # The range bridges the restarts of a member that crashes on its first record.
       - alert: ChronikGroupStuck
         expr: >-
@@ -197,12 +197,15 @@ groups:
           summary: "The state of {{ $labels.group }} in {{ $labels.topic }} is unknown"
           description: Check "chronik-effect cluster status". Then describe the group again, and compare its offsets.
       - alert: ChronikUnreadRecordsDeleted
-        expr: chronik_group_deleted_records > 0
+        expr: >-
+          (chronik_group_deleted_records > 0)
+          or (chronik_group_lost_records_total
+            and ignoring (code, state) chronik_group_condition_seconds{code="unread-records-deleted"})
         for: 5m
         labels: { severity: warning, code: unread-records-deleted }
         annotations:
           summary: "Up to {{ $value }} records of {{ $labels.topic }} were deleted before {{ $labels.group }} read them"
-          description: Raise the topic's retention or add consumers. The condition ends when the group commits, or with "chronik-effect group reset".
+          description: Raise the topic's retention or add consumers. The condition ends an hour after the group has committed past the deleted records, or was reset.
       - alert: ChronikDeadLettersPending
         expr: chronik_share_group_dead_letters_pending and ignoring (code, state) chronik_group_condition_seconds{code="dead-letters-pending"}
         for: 5m

@@ -155,7 +155,11 @@ export const GROUP_CASES: Cases<GroupReason> = {
     const { admin, reset } = await withRecords(site)
     await reset("earliest")
     await admin.deleteRecords({ topic, partition: 0, offset: 2 })
-    return { reason: { ...reason, records: 2 }, remedy: () => reset("earliest") }
+    const remedy = async (): Promise<void> => {
+      await reset("earliest")
+      await shiftClock(site, 3_600_000)
+    }
+    return { reason: { ...reason, records: 2 }, remedy }
   },
   "dead-letters-pending": async (site) => {
     const admin = await withRejected(site, { "errors.deadletterqueue.topic.name": "dlq.orders" })

@@ -322,25 +322,29 @@ it("names the member that a group waits for", async () => {
     return nodeId
   }, IN_TIME)
   let laggard = ""
-  const found = await traceWithCause("JoinGroup", /^Group billing-\d+ waited for member/, async (holdMs) => {
-    const group = `billing-${holdMs}`
-    const [first, second] = [
-      new GroupClient(await connect(coordinator), group),
-      new GroupClient(await connect(coordinator), group)
-    ]
-    await vi.waitFor(async () => expect((await first.join()).errorCode).toBe(0), IN_TIME)
-    await first.sync()
-    laggard = first.memberId
-    const joined = second.join()
-    await untilListed(follower, second.peer, holdMs, {
-      api: "JoinGroup",
-      stage: "coordinate",
-      heldBy: "coordinator __consumer_offsets-0",
-      waitsFor: expect.stringContaining(`waiting for member ${laggard}`)
-    })
-    await Promise.all([first.join(), joined])
-    return second.peer
-  })
+  const found = await traceWithCause(
+    "JoinGroup",
+    /^Group billing-\d+ rebalanced, because .+ joined\. It then waited for member/,
+    async (holdMs) => {
+      const group = `billing-${holdMs}`
+      const [first, second] = [
+        new GroupClient(await connect(coordinator), group),
+        new GroupClient(await connect(coordinator), group)
+      ]
+      await vi.waitFor(async () => expect((await first.join()).errorCode).toBe(0), IN_TIME)
+      await first.sync()
+      laggard = first.memberId
+      const joined = second.join()
+      await untilListed(follower, second.peer, holdMs, {
+        api: "JoinGroup",
+        stage: "coordinate",
+        heldBy: "coordinator __consumer_offsets-0",
+        waitsFor: expect.stringContaining(`waiting for member ${laggard}`)
+      })
+      await Promise.all([first.join(), joined])
+      return second.peer
+    }
+  )
   expect(found.cause).toContain(laggard)
 })
 

@@ -8,6 +8,9 @@ const NEEDS_YES =
 /** A start that leaves out the authorizer of the start before it. */
 const DROPS_AUTHORIZER = /serve --data-dir source-data .*--schema-registry-port \d+/
 
+/** A row of `group describe` whose log ends at 0. */
+const EMPTY_PARTITION = /^(\S+ +\d+ +- +0 +0 .* )caught up$/gm
+
 const upgraded = (command: string): string =>
   command.replace(NEEDS_YES, "$& --yes").replace(DROPS_AUTHORIZER, "$& --set authorizer.class.name=")
 
@@ -20,6 +23,7 @@ export function asReleased(given: Step): Step {
   const step = { ...given, text: upgraded(given.text) }
   if (step.output === undefined) return step
   if (step.markers.has("background")) return { ...step, output: { ...step.output, text: reworded(step.output.text) } }
-  const output = step.markers.has("eventually") ? { ...step.output, text: `${step.output.text}\n...` } : undefined
+  const text = step.output.text.replace(EMPTY_PARTITION, "$1empty")
+  const output = step.markers.has("eventually") ? { ...step.output, text: `${text}\n...` } : undefined
   return { ...step, output }
 }

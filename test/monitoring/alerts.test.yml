@@ -188,6 +188,9 @@ tests:
       - { series: 'chronik_group_condition_seconds{group="slow",topic="t",code="group-falls-behind"}', values: 900+30x40 }
       - { series: 'chronik_group_condition_seconds{group="burst",topic="t",code="group-falls-behind"}', values: 1000+30x5 stale }
       - { series: 'chronik_group_deleted_records{group="late",topic="t"}', values: 4890+0x40 }
+      - { series: 'chronik_group_lost_records_total{group="overtaken",topic="t"}', values: 100+0x40 }
+      - { series: 'chronik_group_condition_seconds{group="overtaken",topic="t",code="unread-records-deleted"}', values: 1+60x40 }
+      - { series: 'chronik_group_lost_records_total{group="overtaken-long-ago",topic="t"}', values: 100+0x40 }
       - { series: 'chronik_share_group_dead_letters_pending{group="pending",topic="t"}', values: 2+0x40 }
       - { series: 'chronik_group_condition_seconds{group="pending",topic="t",code="dead-letters-pending"}', values: 30+60x40 }
       - { series: 'chronik_share_group_dead_letters_pending{group="busy",topic="t"}', values: 2+0x40 }
@@ -206,6 +209,7 @@ tests:
           - { labels: '{alertname="ChronikGroupGone",group="crashes-with-backoff"}', value: 1 }
           - { labels: '{alertname="ChronikGroupFallsBehind",group="slow"}', value: 1 }
           - { labels: '{alertname="ChronikUnreadRecordsDeleted",group="late"}', value: 1 }
+          - { labels: '{alertname="ChronikUnreadRecordsDeleted",group="overtaken"}', value: 1 }
           - { labels: '{alertname="ChronikDeadLettersPending",group="pending"}', value: 1 }
 
   - name: a state that stays unknown has an alert, but neither a failover nor a missing commit has one

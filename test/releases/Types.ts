@@ -37,7 +37,7 @@ const INVARIANT = /^(Broker|AdminRpcs|AdminSchemas|AdminViews|withBroker|withClu
 /** The changelog's breaks, as edits of the release's declarations. The rest of each type is still compared. */
 const BREAKS: ReadonlyArray<readonly [file: string, from: RegExp, to: string]> = [
   ["admin/api/NamedTypes", /type ResetTo = /g, "$&{ readonly skip: number } | { readonly copyFrom: string } | "],
-  ["admin/api/Contract", /readonly kinds\?: ReadonlyArray</g, '$&"member-rejected" | '],
+  ["admin/api/Contract", /readonly kinds\?: ReadonlyArray</g, '$&"member-rejected" | "records-lost" | '],
   ["admin/api/NamedTypes", /readonly level: "warning"/g, '$& | "notice"'],
   ["queue/api/Types", /(interface SentJob extends )Assumed<Identified>/g, "$1Identified"]
 ]

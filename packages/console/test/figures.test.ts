@@ -40,7 +40,7 @@ it("finds the largest topic and lag beyond the first page, and names a missing n
   await sortBy("Lag")
   await firstRow(/^wide Empty classic no member 3$/)
   await sortBy("Lag")
-  await firstRow(/^a-0 Empty classic caught up 0$/)
+  await firstRow(/^a-0 Empty classic empty 0$/)
   await open("Topics")
   await sortBy("Size")
   await firstRow(/^wide 3 3 1 293(\.\d)?KiB/)

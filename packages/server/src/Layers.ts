@@ -57,6 +57,7 @@ import { Events } from "./observe/EventLog.ts"
 import { makeObservability, type Observability } from "./observe/Observability.ts"
 import { FlightRecorder } from "./observe/Recorder.ts"
 import { reportSlowRequests } from "./observe/SlowRequests.ts"
+import { layerRemoteLosses } from "./progress/RemoteLosses.ts"
 import { ClientQuotas } from "./quota/ClientQuotas.ts"
 import * as BatchProposer from "./replication/BatchProposer.ts"
 import type * as Partitions from "./replication/Partitions.ts"
@@ -486,6 +487,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
         layerExposeToAdmin(nodeRef),
         layerExporters(config),
         ShareShutdown,
+        config.peers === undefined ? Layer.empty : layerRemoteLosses,
         layerLossWarnings,
         layerLimitWarnings
       )

@@ -289,13 +289,13 @@ describe("the command line", () => {
     await worker.acquire()
     await worker.acknowledge({ 3: ACCEPT })
     expect(rowsOf((await cli("group list")).stdout)[1]?.slice(0, 4)).toEqual(["workers", "share", "Stable", "share"])
-    expect(rowsOf((await cli("group describe workers")).stdout).slice(0, 6)).toEqual([
+    const [table, , members] = (await cli("group describe workers")).stdout.split("\n\n")
+    expect([...rowsOf(table!), ...rowsOf(members!)]).toEqual([
       ["Group workers", "share", "Stable", "1 member", "assignor simple"],
       ["TOPIC", "PARTITION", "START", "END", "LAG", "MEMBERS", "LAG-TIME", "STATE"],
       ["jobs", "0", "1", "6", "4", "1", expect.stringMatching(/^\d+m?s$/), expect.stringMatching(/advancing$/)],
-      [""],
-      ["MEMBER", "CLIENT", "PARTITIONS"],
-      ["m1", "m1 /127.0.0.1", "1"]
+      ["MEMBER", "CLIENT", "PARTITIONS", "SUBSCRIBES", "THROTTLED"],
+      ["m1", "m1 /127.0.0.1", "1", "jobs", "no"]
     ])
     expect((await cli("group reset workers --shift-by 1 --execute")).stderr).toContain("Stop all consumers")
     await group.evict()

@@ -59,6 +59,9 @@ export interface GroupMember {
   readonly clientId: string
   readonly clientHost: string
   readonly assignment: ReadonlyArray<TopicPartition>
+  /** The topics that it subscribes to by name, and its regular expression if the broker resolves one for it. */
+  readonly subscribed: ReadonlyArray<string>
+  readonly pattern?: string
 }
 
 export interface DescribedGroup {
@@ -230,6 +233,8 @@ function assignedByBroker(
       instanceId: "instanceId" in member ? member.instanceId : null,
       clientId,
       clientHost,
+      subscribed: member.subscribedTopicNames,
+      ...("subscribedTopicRegex" in member && member.subscribedTopicRegex && { pattern: member.subscribedTopicRegex }),
       assignment: assignment.topicPartitions.flatMap(({ topicName, partitions }) =>
         partitions.map((partition) => ({ topic: topicName, partition }))
       )
@@ -247,23 +252,17 @@ function classicOf(
       ? ErrorCode.GROUP_ID_NOT_FOUND
       : (group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
   if (group === undefined || code !== ErrorCode.NONE) return rejected(code, groupId, group?.errorMessage)
-  return {
-    groupId,
-    type: "classic",
-    state: group.groupState,
-    assignor: group.protocolData,
-    subscribed:
-      group.protocolType === CONSUMER_PROTOCOL
-        ? group.members.flatMap(({ memberMetadata }) => subscriptionOf(memberMetadata))
-        : [],
-    members: group.members.map((member) => ({
-      memberId: member.memberId,
-      instanceId: member.groupInstanceId,
-      clientId: member.clientId,
-      clientHost: member.clientHost,
-      assignment: group.protocolType === CONSUMER_PROTOCOL ? assignmentOf(member.memberAssignment) : []
-    }))
-  }
+  const isOfConsumers = group.protocolType === CONSUMER_PROTOCOL
+  const members = group.members.map((member) => ({
+    memberId: member.memberId,
+    instanceId: member.groupInstanceId,
+    clientId: member.clientId,
+    clientHost: member.clientHost,
+    subscribed: isOfConsumers ? subscriptionOf(member.memberMetadata) : [],
+    assignment: isOfConsumers ? assignmentOf(member.memberAssignment) : []
+  }))
+  const subscribed = members.flatMap((member) => member.subscribed)
+  return { groupId, type: "classic", state: group.groupState, assignor: group.protocolData, subscribed, members }
 }
 
 const rejected = (code: number, groupId: string, detail: string | null | undefined): ClientError =>

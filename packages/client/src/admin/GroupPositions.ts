@@ -147,7 +147,10 @@ export const lagsOf = Effect.fnUntraced(function* (
 export const positionsOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   group: DescribedGroup
-): Effect.fn.Return<GroupProgress<Position> & Pick<GroupStates<Position>, "rejectedMembers">, ClientError> {
+): Effect.fn.Return<
+  GroupProgress<Position> & Pick<GroupStates<Position>, "rejectedMembers" | "toldMembers">,
+  ClientError
+> {
   const progress = yield* lagsOf(client, group)
   const membersAt = membersOf(group)
   const states = yield* withStates(client, group, progress.positions)

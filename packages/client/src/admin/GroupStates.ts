@@ -7,6 +7,7 @@ import type { Rejection } from "@chronik-effect/core/group/RejectedMembers.ts"
 import { positionIn } from "@chronik-effect/core/group/StateItems.ts"
 import type { StatePosition } from "@chronik-effect/core/group/TopicLags.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { type GroupRebalance, rebalanceOf } from "@chronik-effect/core/model/GroupMembers.ts"
 import {
   type GroupPartitionState,
   isRebalance,
@@ -91,6 +92,15 @@ export interface Told {
   readonly positions: ReadonlyArray<StatePosition>
   /** Only the first group of a request has them. */
   readonly rejections: ReadonlyArray<Rejection>
+  readonly members?: ToldMembers
+}
+
+export interface ToldMembers {
+  readonly rebalances: ReadonlyArray<GroupRebalance>
+  /** By member id, the quota that throttles it. */
+  readonly quotas: ReadonlyMap<string, string>
+  /** Whether it is known that no other member is throttled. */
+  readonly listsAllThrottled: boolean
 }
 
 const UNTOLD: Told = { positions: [], rejections: [] }
@@ -107,14 +117,20 @@ const toldAt = Effect.fnUntraced(function* (
   const found = new Map<string, Told | ClientError>()
   for (let open = groupIds; open.length > 0; open = open.filter((id) => !found.has(id))) {
     const [groupId, moreGroupIds] = [open[0]!, open.slice(1)]
-    const response = yield* connection.requestIfOffered(DescribeGroupStatesApi, { groupId, moreGroupIds })
+    const response = yield* connection.requestIfOffered(DescribeGroupStatesApi, {
+      groupId,
+      moreGroupIds,
+      includeMembers: groupIds.length === 1
+    })
     if (response === undefined) return new Map(groupIds.map((id) => [id, UNTOLD]))
-    const { errorCode, items, rejections, moreGroups } = response
+    const { errorCode, items, rejections, moreGroups, rebalances, throttled, listsAllThrottled } = response
+    const quotas = new Map(throttled.map(({ memberId, quota }) => [memberId, quota]))
+    const members = { rebalances: rebalances.map(rebalanceOf), quotas, listsAllThrottled }
     const itemsOf = Map.groupBy(items, (item) => (moreGroups.length === 0 ? groupId : item.groupId))
     for (const { groupId: id, errorCode: code } of [{ groupId, errorCode }, ...moreGroups]) {
       yield* pace
       const positions = itemsOf.get(id)?.flatMap(({ json }) => positionIn(json) ?? []) ?? []
-      const result = { positions, rejections: id === groupId ? rejections : [] }
+      const result = id === groupId ? { positions, rejections, members } : { positions, rejections: [] }
       found.set(id, code === ErrorCode.NONE ? result : brokerError(code, `Group ${id}`))
       told.set(id, found.get(id)!)
     }
@@ -209,6 +225,7 @@ export interface GroupStates<P> {
   readonly positions: ReadonlyArray<Diagnosed<P | LagPosition>>
   /** Absent if the coordinator tells of none. */
   readonly rejectedMembers?: ReadonlyArray<RejectedMember>
+  readonly toldMembers?: ToldMembers
 }
 
 export interface GroupToDiagnose<P> {
@@ -248,12 +265,13 @@ export const diagnose = Effect.fnUntraced(function* <P extends LagPosition>(
     client,
     merged.flat().map(({ state }) => state)
   )
-  return groups.map(({ group, told: { rejections } = UNTOLD }, at) => ({
+  return groups.map(({ group, told: { rejections, members } = UNTOLD }, at) => ({
     positions: merged[at]!.map((one) => ({
       ...one,
       diagnosis: diagnosisOf(name(known(one.state), one), { ...one, group: group.groupId })
     })),
-    ...(rejections.length > 0 && { rejectedMembers: rejections.map(rejectedMember) })
+    ...(rejections.length > 0 && { rejectedMembers: rejections.map(rejectedMember) }),
+    ...(members && { toldMembers: members })
   }))
 })
 

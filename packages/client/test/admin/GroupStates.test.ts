@@ -21,7 +21,7 @@ const at = (partition: number, change: Partial<LagPosition> = {}): LagPosition =
   lag: 90,
   ...change
 })
-const MEMBER = { memberId: "m", instanceId: null, clientId: "c", clientHost: "h", assignment: [at(0)] }
+const MEMBER = { memberId: "m", instanceId: null, clientId: "c", clientHost: "h", subscribed: [], assignment: [at(0)] }
 const GROUP: DescribedGroup = {
   groupId: "g",
   type: "classic",

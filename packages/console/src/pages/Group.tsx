@@ -1,6 +1,7 @@
 /** The page of one group: its lag, why it is behind, its offsets and its members. */
 
 import { repeatsState } from "@chronik-effect/core/model/GroupCauses.ts"
+import { isLettersGroup } from "@chronik-effect/core/model/LettersGroup.ts"
 import { useState } from "preact/hooks"
 import { useAllowed } from "../api/Allowed.ts"
 import type { Success } from "../api/Calls.ts"
@@ -14,7 +15,8 @@ import { useOrder } from "../parts/Order.ts"
 import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { RowButton, Table } from "../parts/Table.tsx"
 import { ConfigTable } from "./Configs.tsx"
-import { Causes, StateCell } from "./GroupStates.tsx"
+import { Members, Rebalances, UnreadTopics } from "./GroupMembers.tsx"
+import { Blockers, Causes, StateCell } from "./GroupStates.tsx"
 import { Jobs } from "./Jobs.tsx"
 import { type Position, ResetGroup, SkipRecord } from "./ResetGroup.tsx"
 import { DeliveryTotals, POSITION_KEYS, SharePartitions } from "./ShareGroup.tsx"
@@ -24,12 +26,11 @@ const SHARE_CONFIGS = /^(share|errors)\./
 
 type GroupView = Success<"Group">
 
-function lagTitle({ lag = 0, lagMin = lag, isLagPartial, deleted, type }: GroupView): string {
+function lagTitle({ lag = 0, lagMin = lag, isLagPartial, positions, type, group }: GroupView): string {
+  if (isLettersGroup(group)) return "Dead jobs"
   if (isLagPartial) return lagMin === 0 ? "Lag: unknown" : `Lag: at least ${plural(lagMin, "offset")}`
-  // A share group's deletions may be long past, but a consumer group has yet to pass its own.
-  return lag === 0 && (deleted === undefined || type === "share")
-    ? "No lag"
-    : `Lag: ${lag > 0 ? "up to " : ""}${plural(lag, "record")}`
+  const isBeforeGap = type !== "share" && positions.some(({ deleted = 0, passed }) => deleted > (passed?.records ?? 0))
+  return lag === 0 && !isBeforeGap ? "No lag" : `Lag: ${lag > 0 ? "up to " : ""}${plural(lag, "record")}`
 }
 
 export function GroupPage({ group }: { readonly group: string }) {
@@ -40,6 +41,7 @@ export function GroupPage({ group }: { readonly group: string }) {
     setOpen(undefined)
     refresh()
   }
+  if (error?.tag === "NotFound") return <Missing group={group} wasSeen={value !== undefined} />
   if (value === undefined) return <Unloaded title={group} error={error} />
   const committedTopics = [...new Set(value.positions.flatMap((one) => (one.committed === null ? [] : one.topic)))]
   const isShare = value.type === "share"
@@ -86,7 +88,9 @@ export function GroupPage({ group }: { readonly group: string }) {
       ) : (
         <Positions view={value} onSkip={may("ResetGroup") ? setOpen : undefined} />
       )}
+      <UnreadTopics view={value} />
       <Members view={value} />
+      <Rebalances view={value} />
       {isShare && may("Configs") && (
         <section>
           <h2>Configs</h2>
@@ -101,6 +105,22 @@ export function GroupPage({ group }: { readonly group: string }) {
   )
 }
 
+const Missing = ({ group, wasSeen }: { readonly group: string; readonly wasSeen: boolean }) => (
+  <>
+    <header>
+      <p class="path">
+        <a href={hrefOf("groups")}>Groups</a>
+      </p>
+      <h1 class="code">{group}</h1>
+    </header>
+    <p class="problem" role="alert">
+      {wasSeen
+        ? "This group no longer exists. It was deleted, or its offsets have expired."
+        : "This group does not exist."}
+    </p>
+  </>
+)
+
 function Lag({ view }: { readonly view: GroupView }) {
   const points = useHistory(`lag ${view.group}`, view.isLagPartial ? undefined : view.lag, useFirstSeenMs(view))
   const oldestMs = view.positions.reduce((oldest, { lagMs }) => Math.max(oldest, lagMs ?? 0), 0)
@@ -109,6 +129,7 @@ function Lag({ view }: { readonly view: GroupView }) {
       <h2>{lagTitle(view)}</h2>
       <Causes positions={view.positions} />
       <Findings findings={view.findings?.filter((one) => !repeatsState(one))} />
+      <Blockers positions={view.positions} />
       {oldestMs > 0 && <p class="soft">The oldest unread record is at least {lagTime(oldestMs)} old.</p>}
       {!view.isLagPartial && <Chart points={points} label="Lag over time" text={count} />}
     </section>
@@ -160,7 +181,7 @@ function Positions({ view: { positions }, onSkip }: PositionsProps) {
             <td class="code">{member ?? "none"}</td>
             <td class={lagMs === 0 ? "number soft" : "number"}>{lagTime(lagMs)}</td>
             <td class="actions">
-              {onSkip && committed !== null && lag !== null && lag > 0 && hasNextRecord(diagnosis) && (
+              {onSkip && lag !== null && lag > 0 && hasNextRecord(diagnosis) && (
                 <RowButton
                   text="Skip a record"
                   label={`Skip a record of ${topic}-${partition}`}
@@ -168,31 +189,6 @@ function Positions({ view: { positions }, onSkip }: PositionsProps) {
                 />
               )}
             </td>
-          </tr>
-        ))}
-      </Table>
-    </section>
-  )
-}
-
-function Members({ view: { members } }: { readonly view: GroupView }) {
-  const order = useOrder<GroupView["members"][number]>({
-    Member: ({ member }) => member,
-    Client: ({ clientId }) => clientId,
-    Host: ({ host }) => host,
-    Partitions: ({ partitions }) => partitions
-  })
-  if (members.length === 0) return null
-  return (
-    <section>
-      <h2>Members</h2>
-      <Table columns={Object.keys(order.keys)} numbers={["Partitions"]} order={order}>
-        {order.sorted(members).map(({ member, clientId, host, partitions }) => (
-          <tr key={member}>
-            <td class="code">{member}</td>
-            <td>{clientId}</td>
-            <td class="code">{host}</td>
-            <td class="number">{count(partitions)}</td>
           </tr>
         ))}
       </Table>

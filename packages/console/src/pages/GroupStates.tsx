@@ -4,6 +4,7 @@ import { summarizeStates } from "@chronik-effect/core/model/GroupCauses.ts"
 import { STATE_TAGS } from "@chronik-effect/core/model/StateTexts.ts"
 import type { Success } from "../api/Calls.ts"
 import { plural } from "../model/Format.ts"
+import { hrefOf } from "../model/Route.ts"
 import { withVisibleControls } from "../text/Bytes.ts"
 
 type GroupView = Success<"Group">
@@ -42,6 +43,28 @@ export function Causes({ positions }: Pick<GroupView, "positions">) {
           ))}
           {remedy !== undefined && <p class="soft">Remedy: {withCommands(remedy)}</p>}
         </div>
+      ))}
+    </>
+  )
+}
+
+const BLOCKERS_MAX = 5
+
+/** Links to the transactions that block the group. Without the permission to describe one, its id is unknown. */
+export function Blockers({ positions }: Pick<GroupView, "positions">) {
+  const blocked = positions.flatMap(({ diagnosis }) => (diagnosis?.reason._tag === "blocked" ? diagnosis.reason : []))
+  const ids = new Set(
+    blocked.flatMap(({ transactionalId }) => (typeof transactionalId === "string" ? transactionalId : []))
+  )
+  return (
+    <>
+      {[...ids].slice(0, BLOCKERS_MAX).map((id) => (
+        <p key={id}>
+          Blocked by the transaction of{" "}
+          <a class="code" href={hrefOf("transactions", id)}>
+            {withVisibleControls(id)}
+          </a>
+        </p>
       ))}
     </>
   )

@@ -99,7 +99,8 @@ export function ResetGroup({ view, onClose }: Props) {
 export interface Position {
   readonly topic: string
   readonly partition: number
-  readonly committed: number
+  /** Null without a commit. */
+  readonly committed: number | null
 }
 
 const PREVIEW_BYTES = 500
@@ -113,7 +114,7 @@ export function SkipRecord({
   const scope = { topic, partitions: [partition] }
   const { value: items, error } = useItems("Records", {
     ...scope,
-    from: { offset: committed },
+    from: committed === null ? "earliest" : { offset: committed },
     limit: 1,
     valueBytesMax: PREVIEW_BYTES,
     readable: true
@@ -140,7 +141,8 @@ export function SkipRecord({
       <Problem error={error} />
       {hasMoved && (
         <p class="warn">
-          The group is no longer at offset {count(committed)}. Close this dialog, and check its position.
+          The group {committed === null ? "has moved" : `is no longer at offset ${count(committed)}`}. Close this
+          dialog, and check its position.
         </p>
       )}
       {record === undefined ? (
@@ -152,7 +154,9 @@ export function SkipRecord({
       ) : (
         <>
           <p>
-            The group's next record is at{" "}
+            {committed === null
+              ? "The group has no commit here. The partition's first record is at"
+              : "The group's next record is at"}{" "}
             <a href={recordHref(topic, partition, record.offset)}>offset {count(record.offset)}</a> (
             {formatTime(record.timestampMs)}):
           </p>

@@ -11,7 +11,8 @@ import { lenientLiterals, openLiterals } from "./Literals.ts"
  *
  * - `leader-changed`: a partition has a new leader (`topic`, `partition`, and `subject`, which is the new leader or -1
  *   for none). If many partitions change at once, one event without `topic` and `partition` summarizes them.
- * - `rebalanced`: a consumer group has rebalanced (`group`).
+ * - `rebalanced`: a group has rebalanced (`group`). The text names the trigger.
+ * - `records-lost`: a consumer group has committed past records that were deleted unread (`group`, `topic`).
  * - `member-rejected`: a group has refused to admit a client (`group`). If the client retries, it is reported once a minute.
  * - `slow-request`: a request was slow (`api`, `durationMs`). At most one is reported per second.
  * - `fiber-restarted`, `fiber-gave-up`: a fiber failed and was restarted, or is no longer restarted (`fiber`).
@@ -24,6 +25,7 @@ import { lenientLiterals, openLiterals } from "./Literals.ts"
 export const EVENT_KINDS = [
   "leader-changed",
   "rebalanced",
+  "records-lost",
   "member-rejected",
   "slow-request",
   "fiber-restarted",

@@ -118,8 +118,10 @@ export const GroupPosition = Schema.Struct({
   lagMax: Schema.optional(Schema.Number),
   /** The group's state in this partition, if it is known. */
   diagnosis: Schema.optional(Diagnosis),
-  /** The offsets that were deleted before the group read or finished them. They are not in `lag`. Absent if it is 0. */
+  /** The total of the offsets that were deleted before the group read or finished them. They are not in `lag`. Absent if it is 0. */
   deleted: Schema.optional(Schema.Number),
+  /** The part of `deleted` that a consumer group's commits have passed, and how long ago the last one did. */
+  passed: Schema.optional(Schema.Struct({ records: Schema.Number, ageMs: Schema.Number })),
   /**
    * The age of the first unread record, by its timestamp, or 0 if there is none. Null or absent if it is unknown, for example
    * without the Read permission on the topic.
@@ -143,8 +145,35 @@ const GroupDetails = Schema.Struct({
       member: Schema.String,
       clientId: Schema.String,
       host: Schema.String,
-      partitions: Schema.Int
+      partitions: Schema.Int,
+      /** The topics that it subscribes to by name. A node of 0.2.0 omits this field and `throttled`. */
+      subscribed: Schema.optional(Schema.Array(Schema.String)),
+      /** The regular expression with which a member of the consumer protocol subscribes. */
+      pattern: Schema.optional(Schema.String),
+      /** The quota that has throttled its client in the last 30 seconds, false if none has, or null if that is unknown. */
+      throttled: Schema.optional(Schema.NullOr(Schema.Union([Schema.String, Schema.Literal(false)])))
     })
+  ),
+  /** The topics that any member subscribes to by name. */
+  subscribed: Schema.optional(Schema.Array(Schema.String)),
+  /** The subscribed topics that are not in `positions`. Absent if there is none. */
+  unreadTopics: Schema.optional(
+    Schema.Array(Schema.Struct({ topic: Schema.String, state: openLiterals(["unassigned", "empty", "missing"]) }))
+  ),
+  /** Sentences about the members and their topics, such as that some have no partition. Absent if there is none. */
+  notes: Schema.optional(Schema.Array(Schema.String)),
+  /** The last five rebalances and one in progress, the newest first. Absent if the coordinator remembers none, as after a failover. */
+  rebalances: Schema.optional(
+    Schema.Array(
+      Schema.Struct({
+        /** The generation or group epoch that it has produced. Null while it is in progress. */
+        epoch: Schema.NullOr(Schema.Int),
+        ageMs: Schema.Number,
+        /** The kind of its first trigger, such as `joined`, `left` or `session-expired`. */
+        trigger: Schema.String,
+        message: Schema.String
+      })
+    )
   ),
   /** Up to five clients that the group has refused to admit in the last 15 minutes. Absent if its coordinator remembers none, as after a failover. */
   rejectedMembers: Schema.optional(

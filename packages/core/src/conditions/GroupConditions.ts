@@ -49,6 +49,8 @@ export interface Cause {
 }
 
 const MINUTE_MS = 60_000
+/** A loss is a condition for this long. */
+export const LOSS_MS = 60 * MINUTE_MS
 
 /** These say that records wait without a commit, and share one limit. */
 const WAITS: ReadonlyArray<string> = [
@@ -176,7 +178,7 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     severity: "warning",
     summary: "Retention or DeleteRecords has removed records that a consumer group had not read.",
     remedy:
-      'Raise the topic\'s retention or add consumers. The condition ends when the group commits, or with "chronik-effect group reset".',
+      "Raise the topic's retention or add consumers. The condition ends an hour after the group has committed past the deleted records, or was reset.",
     observation: ({ group, topic, records }) =>
       `Up to ${plural(records, "record")} of ${topic} were deleted before group ${group} read them.`,
     alerts: ["ChronikUnreadRecordsDeleted"]

@@ -51,6 +51,7 @@ import { ConsumerGroups } from "./consumer/ConsumerGroups.ts"
 import { planConsumerExpiry, validateConsumerCommit } from "./consumer/ConsumerOffsets.ts"
 import { checkTopics } from "./consumer/DowngradeWatch.ts"
 import { JOIN_EPOCH } from "./consumer/HeartbeatValidation.ts"
+import { hashOf } from "./consumer/Subscriptions.ts"
 import { GroupMemory } from "./GroupMemory.ts"
 import {
   type CommitCommand,
@@ -67,8 +68,10 @@ import {
   type SyncCommand
 } from "./model/Commands.ts"
 import type { GroupConfig } from "./model/GroupConfig.ts"
+import { type GroupObserver, UNOBSERVED } from "./model/GroupObserver.ts"
 import type { GroupRecord } from "./model/GroupRecord.ts"
 import { isShareRecord } from "./model/ShareRecord.ts"
+import { recommitsOf, withTotal } from "./offsets/CommitLosses.ts"
 import { planCommit, validateCommit } from "./offsets/CommitOffsets.ts"
 import { planGroupDeletion, planOffsetDeletion } from "./offsets/Deletion.ts"
 import { planExpiry } from "./offsets/Expiry.ts"
@@ -109,15 +112,20 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   /** The environment, exposed for the read operations in `GroupViews.ts`. */
   readonly environment: ConsumerEnvironment
 
-  constructor(config: GroupConfig, environment: ConsumerEnvironment, room: Room) {
+  constructor(config: GroupConfig, environment: ConsumerEnvironment, room: Room, observer: GroupObserver = UNOBSERVED) {
     this.#config = config
-    this.#context = { config, timers: this.#timers }
+    this.#context = {
+      config,
+      timers: this.#timers,
+      observer,
+      hashOfTopics: (group) => hashOf(subscribedTopics(group) ?? [], environment.topics())
+    }
     this.#memory = new GroupMemory(room, (groupId) => this.#anyGroup(groupId))
     this.#consumers = new ConsumerGroups(environment, this.#context, this.#memory)
     this.#groups = this.#consumers.table.entries
     this.environment = environment
     const isOtherGroup = (groupId: string): boolean => this.#groups.has(groupId) || this.#creating.has(groupId)
-    this.shares = new ShareTable(environment, this.#consumers.context.journal, isOtherGroup, room)
+    this.shares = new ShareTable(environment, this.#consumers.context.journal, isOtherGroup, { room, observer })
     this.tenures = new Tenures(room)
   }
 
@@ -149,8 +157,8 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   }
 
   load(record: GroupRecord): void {
-    if (record._tag === "Offset") this.#applyOffset(record)
-    else if (record._tag === "TransactionEnd") this.#endTransaction(record)
+    if (record._tag === "Offset") this.#applyOffset(record, UNOBSERVED)
+    else if (record._tag === "TransactionEnd") this.#endTransaction(record, UNOBSERVED)
     else if (isShareRecord(record)) this.shares.apply(record)
     else this.#consumers.table.apply(record)
   }
@@ -276,11 +284,11 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   replay(record: GroupRecord, now: Moment): GroupDecision {
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     if (record._tag === "Offset") {
-      this.#applyOffset(record)
+      this.#applyOffset(record, this.#context.observer)
       return builder
     }
     if (record._tag === "TransactionEnd") {
-      this.#endTransaction(record)
+      this.#endTransaction(record, this.#context.observer)
       return builder
     }
     if (record._tag !== "SharePartition" || record.value === null) this.#memory.changed(record.groupId)
@@ -314,6 +322,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   #observe(groupId: string, now: Moment, isInherited = false): void {
     const group = this.#anyGroup(groupId)
     if (group === undefined || (!isInherited && isRebalance(group.state))) return
+    if (group.type === "classic") group.topicsHash = group.members.size > 0 ? this.#context.hashOfTopics(group) : 0
     this.tenures.observe(groupId, assignedPartitions(group, this.environment.topics()), now.stampMs, isInherited)
   }
 
@@ -463,7 +472,9 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       ? planMirrorCommit(this.#config, command, mirror, builder.now.stampMs, entry, this.environment.topics())
       : planCommit(this.#config, command, builder.now.stampMs, check)
     const admitted = admitCommit(this.#memory, command, entry?.offsets, planned)
-    for (const record of admitted.records) builder.append(record)
+    // A mirror copies the offsets of a group that has read the records elsewhere.
+    const { startOf } = mirror ? UNOBSERVED : this.#context.observer
+    for (const record of admitted.records) builder.append(withTotal(record, entry?.offsets, startOf))
     if (entry === undefined && admitted.records.length > 0) this.#creating.add(command.groupId)
     builder.respond(ticket, { _tag: "Commit", errorCodes: admitted.errorCodes })
   }
@@ -516,12 +527,15 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     }
   }
 
-  #endTransaction({ producer, value }: GroupRecord & { _tag: "TransactionEnd" }): void {
-    const groups = this.#transactions.endTransaction(producer.producerId, value.committed, this.#groups)
+  #endTransaction({ producer, value }: GroupRecord & { _tag: "TransactionEnd" }, observer: GroupObserver): void {
+    const groups = this.#transactions.endTransaction(producer.producerId, value.committed, this.#groups, observer)
     for (const groupId of groups) this.#dropIfUnused(groupId)
   }
 
-  #applyOffset({ groupId, topic, partition, value, producer }: GroupRecord & { _tag: "Offset" }): void {
+  #applyOffset(
+    { groupId, topic, partition, value, producer }: GroupRecord & { _tag: "Offset" },
+    observer: GroupObserver
+  ): void {
     this.#creating.delete(groupId)
     const entry = this.#groups.get(groupId)
     if (producer !== undefined && value !== null) {
@@ -531,7 +545,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       return
     }
     // As in Kafka, a group whose last offset is deleted stays until the next expiration check.
-    if (entry !== undefined) entry.offsets.set(topic, partition, value)
+    if (entry !== undefined) entry.offsets.set(topic, partition, value, recommitsOf(observer, groupId))
     // A commit for an unknown group creates a simple group, which has offsets but no members.
     else if (value !== null) this.#addEntry(groupId).offsets.set(topic, partition, value)
   }

@@ -1,9 +1,11 @@
 /** What a coordinator knows of each partition of its groups. The logs' facts complete it (`model/GroupPartitionState.ts`). */
+
 import { visiting, type Work } from "../base/Work.ts"
 import type { Moves } from "../model/GroupPartitionState.ts"
 import { decodeDeliveryState, startOffsetOf } from "../share/DeliveryState.ts"
 import { assignedPartitions } from "./AssignedPartitions.ts"
 import type { GroupMachine } from "./GroupMachine.ts"
+import type { UnreadLoss } from "./model/GroupRecord.ts"
 import type { ShareGroup } from "./share/ShareGroup.ts"
 import type { MoveLog } from "./state/Moves.ts"
 import type { KeptTenure } from "./state/Tenures.ts"
@@ -21,6 +23,7 @@ export interface Standing {
   /** Whether `moves` has only the last commit, which may have repeated its offset. */
   readonly lacksMoves?: boolean | undefined
   readonly tenure: KeptTenure | undefined
+  readonly loss?: UnreadLoss | undefined
 }
 
 export interface GroupStanding {
@@ -102,7 +105,18 @@ export function groupStanding(machine: GroupMachine, groupId: string): GroupStan
       const moves = commit && movesOf(offsets!.movesOf(topic, partition)!, Number)
       const committedAtMs = commit?.commitTimestamp ?? 0
       const [committed, lacksMoves] = [commit?.offset, offsets?.lacksMoves(topic, partition)]
-      standings.push({ topic, partition, committed, committedAtMs, hasMember, memberId, moves, lacksMoves, tenure })
+      standings.push({
+        topic,
+        partition,
+        committed,
+        committedAtMs,
+        hasMember,
+        memberId,
+        moves,
+        lacksMoves,
+        tenure,
+        loss: stored?.loss
+      })
     }
   }
   const [groupState, groupType] = [group?.state ?? "Dead", group?.type ?? "classic"]

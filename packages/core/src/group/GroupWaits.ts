@@ -43,12 +43,12 @@ const OUTCOMES: Record<Exclude<RebalanceEvent["_tag"], "InitialDelayEnded">, str
   SyncTimedOut: "was removed because it sent no SyncGroup request within the rebalance timeout"
 }
 
-/** Must be called right after the input that ended the request's wait. */
-export const rebalanceWaitedFor = (machine: GroupMachine, command: GroupCommand): string | undefined => {
+/** Must be called right after the input that ended the request's wait. `cause` is that of the rebalance. */
+export const rebalanceWaitedFor = (machine: GroupMachine, command: GroupCommand, cause = ""): string | undefined => {
   const group = groupOf(machine, command)
   const event = group?.lastEvent
   if (group === undefined || event === undefined) return undefined
-  const prefix = `group ${group.groupId} waited for`
+  const prefix = `group ${group.groupId} ${cause === "" ? "" : `rebalanced, because ${cause}. It then `}waited for`
   if (event._tag === "InitialDelayEnded") return `${prefix} more members during ${INITIAL_DELAY}`
   // The leader's own SyncGroup request waited only for the write.
   if (event._tag === "Assigned" && command._tag === "Sync" && command.memberId === event.memberId) return undefined

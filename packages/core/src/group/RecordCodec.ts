@@ -10,6 +10,7 @@
  * ```
  * Values are written in the same versions as in Kafka 4.3. An offset uses version 1 if it has its own expiration time
  * (later versions lack the field), and version 3 if its topic id is unknown. All older versions can be read.
+ * Only an offset of a group that has lost records differs: its version 4 has three more tagged fields.
  */
 
 import { ZERO_UUID } from "../base/Uuid.ts"
@@ -22,7 +23,7 @@ import {
   keyType
 } from "../protocol/records/CoordinatorRecord.ts"
 import { GroupMetadataKey, GroupMetadataValue } from "../protocol/records/GroupMetadata.ts"
-import { OffsetCommitKey, OffsetCommitValue } from "../protocol/records/OffsetCommit.ts"
+import { OffsetCommitKey, OffsetCommitValue, OffsetCommitValueWithLoss } from "../protocol/records/OffsetCommit.ts"
 import { decodeMarker, markerRecord } from "../record/ControlRecord.ts"
 import { decodeConsumerRecord, encodeConsumerRecord } from "./consumer/ConsumerRecordCodec.ts"
 import type { CommittedOffset, GroupMetadata, GroupRecord, ProducerIdentity } from "./model/GroupRecord.ts"
@@ -36,6 +37,8 @@ const OFFSET_VERSION_WITH_EXPIRY = 1
 const OFFSET_VERSION_WITHOUT_TOPIC_ID = 3
 const OFFSET_VERSION = 4
 const GROUP_VERSION = 3
+/** The first data format in which an offset has its `loss`. */
+const LOSS_FORMAT = 21
 
 export interface EncodedRecord {
   readonly key: Uint8Array
@@ -63,7 +66,24 @@ const encodeOffset = (value: CommittedOffset): Uint8Array => {
       : value.topicId === ZERO_UUID
         ? OFFSET_VERSION_WITHOUT_TOPIC_ID
         : OFFSET_VERSION
-  return encodeVersioned(OffsetCommitValue, version, value)
+  if (value.loss === undefined) return encodeVersioned(OffsetCommitValue, version, value)
+  const { records: lostRecords, endOffset: lostEndOffset, atMs: lostAtMs } = value.loss
+  return encodeVersioned(OffsetCommitValueWithLoss, version, { ...value, lostRecords, lostEndOffset, lostAtMs })
+}
+
+const decodeOffset = (bytes: Uint8Array): CommittedOffset => {
+  const stored = decodeVersioned(OffsetCommitValueWithLoss, bytes)
+  const { offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId } = stored
+  const value = { offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId }
+  if (stored.lostRecords <= 0) return value
+  return { ...value, loss: { records: stored.lostRecords, endOffset: stored.lostEndOffset, atMs: stored.lostAtMs } }
+}
+
+/** Returns the record as a data format allows it. */
+export const inFormat = (record: GroupRecord, format: number): GroupRecord => {
+  if (format >= LOSS_FORMAT || record._tag !== "Offset" || record.value?.loss === undefined) return record
+  const { loss: _, ...value } = record.value
+  return { ...record, value }
 }
 
 const encodeGroup = (value: GroupMetadata): Uint8Array =>
@@ -114,7 +134,7 @@ export const decodeGroupRecord = (
     case LEGACY_OFFSET_KEY:
     case OFFSET_KEY: {
       const { group, topic, partition } = decodeKey(OffsetCommitKey, key)
-      const decoded = value === null ? null : decodeVersioned(OffsetCommitValue, value)
+      const decoded = value === null ? null : decodeOffset(value)
       return { _tag: "Offset", groupId: group, topic, partition, value: decoded }
     }
     case GROUP_KEY: {

@@ -1,6 +1,6 @@
 /** Judges each partition of a group, and adds up the verdicts by topic. */
 import { grouping, visiting, type Work } from "../base/Work.ts"
-import { type Cause, LAG_MIN, type StateReason, stateCause } from "../conditions/GroupConditions.ts"
+import { type Cause, LAG_MIN, LOSS_MS, type StateReason, stateCause } from "../conditions/GroupConditions.ts"
 import { IDLE_MS } from "../memory/DisplayCache.ts"
 import {
   arrivedUnread,
@@ -74,7 +74,7 @@ export function judge(
   nowMs: number,
   member?: MemberFacts
 ): StatePosition | undefined {
-  const { topic, partition, committed, hasMember, tenure } = sighting.standing
+  const { topic, partition, committed, hasMember, tenure, loss } = sighting.standing
   const facts = factsOf(group, sighting, nowMs, member)
   const { log } = facts
   // The log's history gets coarser with time, and starts again after a restart.
@@ -87,8 +87,13 @@ export function judge(
     const hasUnread = "sinceMs" in state || "joins" in state
     if (!hasUnread || nowMs - (tenure?.leftMs ?? nowMs) >= LEFT_MS) return undefined
   }
-  const own = log === undefined ? { lag: undefined } : lagIn(log, committed, log.history?.next)
-  return { topic, partition, committed, end: log?.end, ...own, state }
+  // A group that has gone back must not count the same offsets again.
+  const next = Math.max(log?.history?.next ?? committed ?? 0, loss?.endOffset ?? 0)
+  const own = log === undefined ? { lag: undefined } : lagIn(log, committed, next)
+  const position: StatePosition = { topic, partition, committed, end: log?.end, ...own, state }
+  if (loss === undefined) return position
+  const passed = { records: loss.records, ageMs: Math.max(0, nowMs - loss.atMs) }
+  return { ...position, deleted: (position.deleted ?? 0) + passed.records, passed }
 }
 
 export class TopicLag {
@@ -96,7 +101,10 @@ export class TopicLag {
   readonly topic: string
   /** The sum over the partitions whose lag is known. It is undefined if there is none. */
   lag: number | undefined = undefined
+  /** The total of the offsets that were deleted unread, and the part of it that commits have passed. */
   deleted = 0
+  passed = 0
+  #passedAgoMs = Number.POSITIVE_INFINITY
   /** The number of partitions whose lag is unknown. */
   unknown = 0
   /** The time of the newest commit, or 0. */
@@ -112,11 +120,13 @@ export class TopicLag {
     this.topic = topic
   }
 
-  add({ partition, committed, lag, deleted = 0, state }: StatePosition, committedAtMs: number): void {
+  add({ partition, committed, lag, deleted = 0, passed, state }: StatePosition, committedAtMs: number): void {
     const { group, topic } = this
     if (lag === undefined) this.unknown++
     else this.lag = (this.lag ?? 0) + lag
     this.deleted += deleted
+    this.passed += passed?.records ?? 0
+    this.#passedAgoMs = Math.min(this.#passedAgoMs, passed?.ageMs ?? this.#passedAgoMs)
     this.committedAtMs = Math.max(this.committedAtMs, committedAtMs)
     this.offsets.push({ partition, offset: committed ?? -1 })
     this.states[state._tag] = (this.states[state._tag] ?? 0) + 1
@@ -130,6 +140,13 @@ export class TopicLag {
     if (before !== undefined && before.forMs >= forMs)
       this.#causes.set(_tag, { ...before, reason: { ...before.reason, partitions } })
     else this.#causes.set(_tag, { reason: { _tag, group, topic, partition, state, partitions }, forMs })
+  }
+
+  /** A consumer group's loss is a cause until the group has passed it, and for an hour from then. */
+  get lossCauses(): Array<Cause> {
+    const { group, topic, deleted: records, passed } = this
+    const forMs = records > passed ? 0 : this.#passedAgoMs
+    return forMs < LOSS_MS ? [{ reason: { _tag: "unread-records-deleted", group, topic, records }, forMs }] : []
   }
 
   /** The causes that follow from the partitions' states. */

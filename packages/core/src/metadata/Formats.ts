@@ -46,7 +46,7 @@ export const FORMATS: Formats = [
       AdvanceTiers: 1
     }
   },
-  // Adds the variable `protection`.
+  // Adds the variable `protection`, and the total of unread records in a committed offset.
   { format: 21, commands: {} }
 ]
 

@@ -2,7 +2,7 @@
 import { plural } from "../text/Plural.ts"
 import { type LagTotal, partitionList } from "./Lag.ts"
 import type { Reason } from "./Reason.ts"
-import { byConcern, causeOf, type Diagnosis } from "./StateTexts.ts"
+import { byConcern, causeOf, type Diagnosis, EMPTY } from "./StateTexts.ts"
 
 /** Every open transaction is a cause of its own, so a state can have as many causes as partitions. */
 const CAUSES_MAX = 5
@@ -74,6 +74,8 @@ export function worstOf(
   positions: ReadonlyArray<{ readonly diagnosis: Diagnosis }>,
   total: Pick<LagTotal, "isLagPartial"> | undefined
 ): { readonly diagnosis?: Diagnosis } {
-  const [diagnosis] = positions.map((one) => one.diagnosis).sort((a, b) => byConcern(a.reason, b.reason))
+  const [diagnosis] = positions
+    .map((one) => one.diagnosis)
+    .sort((a, b) => byConcern(a.reason, b.reason) || Number(a.label === EMPTY) - Number(b.label === EMPTY))
   return diagnosis === undefined || (diagnosis.reason._tag === "caught-up" && total?.isLagPartial) ? {} : { diagnosis }
 }

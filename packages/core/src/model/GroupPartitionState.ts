@@ -95,9 +95,12 @@ export type Wait = Span & {
   readonly offset?: number
 }
 
+/** The quota that throttles the partition's member. The coordinator adds it afterward, so it changes no state. */
+type Throttled = { readonly throttledBy?: string }
+
 export type GroupPartitionState =
   | { readonly _tag: "caught-up" }
-  | {
+  | ({
       readonly _tag: "advancing"
       /** With `waiting-turn`, the member advances through a backlog in another partition. */
       readonly trend: "catching-up" | "keeping-up" | "falling-behind" | "unmeasured" | "waiting-turn"
@@ -109,9 +112,9 @@ export type GroupPartitionState =
       readonly isHot?: true
       /** Whether the commits come from no member. The protocol does not tell such commits from resets. */
       readonly hasNoMember?: true
-    }
+    } & Throttled)
   /** With `isPassedOver`, the member has caught up elsewhere, and commits there. */
-  | ({ readonly _tag: "not-advancing"; readonly isPassedOver?: true } & Wait)
+  | ({ readonly _tag: "not-advancing"; readonly isPassedOver?: true } & Wait & Throttled)
   | ({
       readonly _tag: "blocked"
       /** The transaction's first offset. */
@@ -123,7 +126,7 @@ export type GroupPartitionState =
     } & Span)
   | ({ readonly _tag: "no-member" } & Wait & Departure)
   | ({ readonly _tag: "rebalancing" } & Wait)
-  | ({ readonly _tag: "no-commit" } & Wait)
+  | ({ readonly _tag: "no-commit" } & Wait & Throttled)
   | { readonly _tag: "unknown"; readonly cause: "no-leader" | "no-history" | "just-loaded" }
 
 export type StateTag = GroupPartitionState["_tag"]

@@ -6,7 +6,9 @@
  * a commit, a member may be anywhere in the log, so the lag is unknown and has only an upper bound. A total counts
  * that bound, so that no script takes unread records for finished ones. Tables say that it is unknown.
  */
+
 import { plural } from "../text/Plural.ts"
+import { ageText } from "../text/Units.ts"
 import { type Finding, findingOf, type Sentences } from "./Reason.ts"
 
 /** The offsets that a log has, from `start` up to `end` (exclusive). */
@@ -44,8 +46,10 @@ export interface LagPosition extends Place {
   readonly lag: number | undefined
   /** The most that the lag can be. Present only if the lag is unknown for lack of a commit. */
   readonly lagMax?: number | undefined
-  /** For a share group, this is a total since its creation or its last reset. */
+  /** The offsets that were deleted unread. It is a total, which a share group's reset and the deletion of an offset end. */
   readonly deleted?: number | undefined
+  /** The part of `deleted` that a consumer group's commits have passed, and how long ago the last one did. */
+  readonly passed?: { readonly records: number; readonly ageMs: number } | undefined
   /** The lag as time. It is null if it is unknown, and absent if it was not measured. */
   readonly lagMs?: number | null
 }
@@ -71,7 +75,7 @@ export type LagReason =
   | InPartitions<"lag-from-log-start">
   | InPartitions<"offset-beyond-log-end">
   /** `records` counts offsets, some of which may have had no record. */
-  | (InPartitions<"unread-records-deleted"> & { readonly records: number })
+  | (InPartitions<"unread-records-deleted"> & { readonly records: number; readonly passedAgoMs?: number })
   | (InPartitions<"unfinished-records-deleted"> & { readonly records: number })
 
 /** The admin API measures the lag of at most this many groups per call. */
@@ -108,7 +112,10 @@ const SENTENCES: Sentences<LagReason> = {
     "its offsets.",
   "unread-records-deleted": (reason) =>
     `Retention or DeleteRecords removed up to ${plural(reason.records, "record")} that the group had not read in ` +
-    `${where(reason)}. The lag counts only what remains.`,
+    `${where(reason)}. ` +
+    (reason.passedAgoMs === undefined
+      ? "The lag counts only what remains."
+      : `The group last committed past such a gap ${ageText(reason.passedAgoMs)} ago.`),
   "unfinished-records-deleted": ({ topic, records }) =>
     `Retention or DeleteRecords removed ${plural(records, "record")} of ${topic} that the group had not finished. ` +
     "Keep the topic's retention longer than the group's longest backlog."
@@ -146,7 +153,8 @@ function warningsOf({ isShare, positions }: GroupProgress): ReadonlyArray<LagRea
   const losing = positions.filter(({ deleted = 0 }) => deleted > 0)
   const losses = byTopic(isShare ? "unfinished-records-deleted" : "unread-records-deleted", losing).map((reason) => {
     const own = losing.filter(({ topic }) => topic === reason.topic)
-    return { ...reason, records: sumOf(own, "deleted") }
+    const agoMs = own.reduce((least, { passed }) => Math.min(least, passed?.ageMs ?? least), Number.POSITIVE_INFINITY)
+    return { ...reason, records: sumOf(own, "deleted"), ...(Number.isFinite(agoMs) && { passedAgoMs: agoMs }) }
   })
   const ahead = positions.filter(({ committed = 0, end = committed }) => committed > end)
   return [...losses, ...byTopic("offset-beyond-log-end", ahead)]

@@ -4,6 +4,7 @@ import { command } from "../text/Command.ts"
 import { plural } from "../text/Plural.ts"
 import { ageText } from "../text/Units.ts"
 import { type GroupPartitionState, JOINS_MAX, type Span, type StateTag, type Wait } from "./GroupPartitionState.ts"
+import { isLettersGroup } from "./LettersGroup.ts"
 import type { ReasonOf } from "./Reason.ts"
 import { RECORD_WAIT } from "./RecordWait.ts"
 import type { Departure } from "./Tenure.ts"
@@ -31,9 +32,8 @@ export const rhythmAdvice = (group: string): string =>
   `If the group runs or commits only now and then, allow a longer wait, as in "${command("chronik-effect config alter group", group, { "--set": `${RECORD_WAIT}=25h` })}".`
 
 const RESTARTS =
-  "The likely causes, in order: 1. The consumer fails at its next record, or at a later one of the same batch. Look for an error in its log. " +
-  "2. Its handler outlasts max.poll.interval.ms, or the sessionTimeout of KafkaJS. Its log then says that it has left the group. " +
-  "3. Something else restarts or adds consumers, such as a deployment or a lack of memory. Check their exit codes. " +
+  'The last rebalances in "chronik-effect group describe" say who joined and left, and why. ' +
+  "If a consumer fails at its next record, or at a later one of the same batch, its log has the error. " +
   'To skip a record, stop the consumers, and run "chronik-effect group reset" with --skip 1.'
 
 const PASSED_OVER =
@@ -116,7 +116,7 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartit
     label: "rebalancing",
     summary: "The group is reassigning its partitions.",
     remedy:
-      "Wait for the rebalance. If it lasts or repeats, look for a member that restarts, or that exceeds max.poll.interval.ms. A node whose memory is full also delays it.",
+      'Wait for the rebalance. If it lasts or repeats, "chronik-effect group describe" names its trigger. A node whose memory is full also delays it.',
     sentence: (state) =>
       `The group is rebalancing${state.forMs === undefined ? "" : `, and has not advanced${lasting(state)}`}.`
   },
@@ -161,7 +161,7 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartit
   },
   "caught-up": {
     label: "caught up",
-    summary: "No record is waiting for the group.",
+    summary: "No record is waiting for the group. If the partition has never had one, the label is `empty`.",
     remedy: "None is needed.",
     sentence: () => "No record is waiting for the group.",
     remedyOf: () => undefined
@@ -180,7 +180,22 @@ export interface Diagnosis {
 }
 
 /** With a place, the texts have commands for it. */
-type Place = { readonly group?: string; readonly topic: string; readonly partition: number }
+type Place = {
+  readonly group?: string
+  readonly topic: string
+  readonly partition: number
+  readonly end?: number | undefined
+}
+
+export const EMPTY = "empty"
+
+const LETTERS = {
+  label: "holds dead jobs",
+  message: "The queue keeps this group to track which dead jobs were redriven or discarded. It never has members."
+}
+
+const THROTTLED =
+  'Raise or remove the quota of this client. "chronik-effect quota list" shows it. Until then, the broker limits how fast the member reads.'
 
 function joinsSentence({ joins = 0, offset }: Wait, place: Place | undefined): string {
   const joined = ` Members have joined ${joins < JOINS_MAX ? "" : "at least "}${joins} times without`
@@ -193,11 +208,18 @@ function joinsSentence({ joins = 0, offset }: Wait, place: Place | undefined): s
 export function diagnosisOf(reason: GroupPartitionState, place?: Place): Diagnosis {
   // TypeScript cannot relate a union's tag to the same member's row.
   const { label, sentence, remedy: usual, remedyOf } = STATES[reason._tag] as StateRow<GroupPartitionState>
+  if (reason._tag === "caught-up" && place?.end === 0)
+    return { reason, label: EMPTY, message: "The partition has never had a record." }
+  if (reason._tag === "no-member" && isLettersGroup(place?.group ?? "")) return { reason, ...LETTERS }
   // Members that keep restarting explain the wait, whichever state the group is in at this moment.
   if ("joins" in reason)
     return { reason, label, message: sentence(reason) + joinsSentence(reason, place), remedy: RESTARTS }
   const rhythm = reason._tag === "no-member" && place?.group !== undefined ? ` ${rhythmAdvice(place.group)}` : ""
   const remedy = remedyOf === undefined ? usual : remedyOf(reason, usual + rhythm)
+  if ("throttledBy" in reason) {
+    const message = `${sentence(reason)} The ${reason.throttledBy} quota throttles its member.`
+    return { reason, label, message, ...(remedy !== undefined && { remedy: THROTTLED }) }
+  }
   return { reason, label, message: sentence(reason), ...(remedy !== undefined && { remedy }) }
 }
 
@@ -221,6 +243,17 @@ export const causeOf = ({
   hasTimedOut,
   hasNoMember,
   leftForMs,
-  forMs
+  forMs,
+  throttledBy
 }: Ranked): string =>
-  [_tag, trend, cause, producerId, hasTimedOut, hasNoMember, leftForMs === undefined, forMs === undefined].join(" ")
+  [
+    _tag,
+    trend,
+    cause,
+    producerId,
+    hasTimedOut,
+    hasNoMember,
+    leftForMs === undefined,
+    forMs === undefined,
+    throttledBy
+  ].join(" ")

@@ -30,6 +30,7 @@ import {
   validateOffsetFetch
 } from "@chronik-effect/core/group/GroupViews.ts"
 import { rebalanceWaitedFor, rebalanceWaitsFor } from "@chronik-effect/core/group/GroupWaits.ts"
+import { type MemberClient, memberClients } from "@chronik-effect/core/group/MemberClients.ts"
 import {
   type EndTransactionCommand,
   type GroupCommand,
@@ -37,10 +38,13 @@ import {
   rejection
 } from "@chronik-effect/core/group/model/Commands.ts"
 import type { GroupConfig } from "@chronik-effect/core/group/model/GroupConfig.ts"
+import type { Recommit } from "@chronik-effect/core/group/model/GroupObserver.ts"
 import type { GroupRecord, ProducerIdentity } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import { memberUuid } from "@chronik-effect/core/group/model/MemberId.ts"
+import type { Rebalance } from "@chronik-effect/core/group/model/Rebalances.ts"
+import { continues, type LogStart, moveBetween } from "@chronik-effect/core/group/model/UnreadLoss.ts"
 import type { OffsetRetention } from "@chronik-effect/core/group/offsets/Expiry.ts"
-import { decodeGroupRecord, encodeGroupRecord, originOf } from "@chronik-effect/core/group/RecordCodec.ts"
+import { decodeGroupRecord, encodeGroupRecord, inFormat, originOf } from "@chronik-effect/core/group/RecordCodec.ts"
 import {
   isJoinAttempt,
   type JoinAttempt,
@@ -56,7 +60,7 @@ import { AccessControl } from "../access/AccessControl.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { SkippedTime } from "../actor/SkippedTime.ts"
 import type { WallClock } from "../actor/WallClock.ts"
-import type { NodeConfig } from "../config/NodeConfig.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { StoredState } from "../memory/StoredState.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
@@ -66,12 +70,13 @@ import type { Observability } from "../observe/Observability.ts"
 import type { Passages } from "../observe/Passages.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { makeSpans, type Spans } from "../observe/Spans.ts"
-import type { Partitions } from "../replication/Partitions.ts"
+import { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorKind } from "./CoordinatorKind.ts"
 import { type ListResult, makeCoordinatorRuntime, type Serving } from "./CoordinatorRuntime.ts"
 import type { CoordinatorShard } from "./CoordinatorShard.ts"
 import { isEssential } from "./EssentialWrites.ts"
 import { groupEnvironment } from "./GroupEnvironment.ts"
+import { GroupNews, type UncheckedCommits } from "./GroupNews.ts"
 import { watchPassages } from "./GroupPassages.ts"
 import { watchRebalances } from "./RebalanceSpans.ts"
 import { makeRegularExpressions, type RegularExpressions } from "./RegularExpressions.ts"
@@ -131,6 +136,12 @@ export class GroupCoordinator extends Context.Service<
     readonly standing: (groupId: string) => Effect.Effect<ReadResult<GroupStanding | undefined>>
     /** Returns the clients that the group has recently refused to admit on this node. */
     readonly rejections: (groupId: string) => ReadonlyArray<Rejection>
+    /** Returns the group's last rebalances on this node, the newest first. */
+    readonly rebalances: (groupId: string) => ReadonlyArray<Rebalance>
+    readonly clients: (groupId: string) => Effect.Effect<ReadResult<ReadonlyArray<MemberClient>>>
+    readonly unchecked: UncheckedCommits
+    /** Counts what one of the `unchecked` commits has passed. The group's next commit stores the total. */
+    readonly countLoss: (commit: Recommit, log: LogStart) => Effect.Effect<unknown>
     /**
      * Passes this node's groups to `visit`, one slice at a time, and those with members first. `isPartial` says that
      * those of a `__consumer_offsets` partition could not be read.
@@ -178,23 +189,6 @@ export const groupConfig = (broker: BrokerConfig): GroupConfig => ({
   offsetsRetentionMs: broker.integer("offsets.retention.minutes") * 60_000
 })
 
-/**
- * Logs a rebalance event. A classic group writes its record when the assignment is complete, and a consumer group when
- * it computes a new target.
- */
-const logRebalance = (events: EventLog, { _tag, groupId: group, value }: GroupRecord): void => {
-  if (value === null) return
-  if (_tag === "GroupMetadata" && value.members.length > 0) {
-    const members = value.members.length === 1 ? "1 member" : `${value.members.length} members`
-    events.add("rebalanced", `Group ${group} rebalanced: generation ${value.generation}, ${members}.`, {
-      group
-    })
-  } else if (_tag === "ConsumerGroupTargetAssignmentMetadata" || _tag === "ShareTargetEpoch") {
-    const text = `Group ${group} rebalanced: epoch ${value.assignmentEpoch}.`
-    events.add("rebalanced", text, { group })
-  }
-}
-
 /** Returns the functions that take the result of each attempt to join, and that list a group's rejections. */
 function watchRejections(events: EventLog) {
   const rejected = new RejectedMembers()
@@ -214,7 +208,7 @@ const groupKind = (
   metadata: MetadataStore["Service"],
   expressions: RegularExpressions,
   authorizer: Authorizer | undefined,
-  events: EventLog,
+  news: GroupNews,
   { spans, passages }: { readonly spans: Spans; readonly passages: Passages },
   ages: Omit<OffsetRetention, "offsetsRetentionMs">
 ): CoordinatorKind<GroupMachine, GroupCommand, GroupRecord, GroupResult> => ({
@@ -222,20 +216,22 @@ const groupKind = (
     new GroupMachine(
       { ...groupConfig(metadata.brokerConfig()), ...ages },
       groupEnvironment(metadata, expressions, authorizer),
-      room
+      room,
+      news
     ),
   prepare: (machine) => (usesRegularExpressions(machine) ? expressions.load : Effect.void),
   keyOf: (command) => ("groupId" in command ? command.groupId : undefined),
-  encode: encodeGroupRecord,
+  encode: (record) => encodeGroupRecord(inFormat(record, metadata.image().format)),
   originOf,
   hasOwnLimit: ({ _tag }) => _tag === "SharePartition",
   isEssential,
   decode: decodeGroupRecord,
-  committed: (record) => logRebalance(events, record),
+  committed: (record) => news.committed(record),
   rejection,
-  watch: (machine) => [watchRebalances(spans, machine), watchPassages(passages, machine)],
+  watch: (machine) => [watchRebalances(spans, machine), watchPassages(passages, machine), news.watcher],
   waitsFor: rebalanceWaitsFor,
-  waitedFor: rebalanceWaitedFor
+  waitedFor: (machine, command) =>
+    rebalanceWaitedFor(machine, command, "groupId" in command ? news.rebalances.causeOf(command.groupId) : "")
 })
 
 /** Tells the shards when to expire offsets, and when topics change. */
@@ -268,8 +264,9 @@ const make = Effect.gen(function* () {
   const ages = { skippedSinceMs: (at: number): number => skipped.sinceMs(at, "offsets") }
   const events = yield* Events
   const { noteAttempt, rejections } = watchRejections(events)
+  const news = new GroupNews({ nodeId: (yield* NodeConfig).nodeId, metadata, partitions: yield* Partitions, events })
   const observers = { spans: yield* makeSpans, passages: (yield* FlightRecorder).passages }
-  const kind = groupKind(metadata, expressions, authorizer, events, observers, ages)
+  const kind = groupKind(metadata, expressions, authorizer, news, observers, ages)
   const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
 
   yield* startHousekeeping(runtime.shards)
@@ -296,6 +293,8 @@ const make = Effect.gen(function* () {
         if (typeof shard === "number") return Effect.succeed(rejection(command, shard))
         let ask = shard.ask(command)
         if (isJoinAttempt(command)) ask = Effect.tap(ask, (result) => Effect.sync(() => noteAttempt(command, result)))
+        else if (command._tag === "DeleteGroup")
+          ask = Effect.tap(ask, (result) => Effect.sync(() => news.deleted(command.groupId, result)))
         return hasRegularExpression(command) ? Effect.andThen(expressions.load, ask) : ask
       }) as Effect.Effect<never>,
     endTransaction: (partition, end) => Effect.suspend(() => endTransaction(runtime.shardAt(partition), end)),
@@ -310,6 +309,10 @@ const make = Effect.gen(function* () {
     list: (states, types) => Effect.suspend(() => listAll(runtime.servingShards(), states, types)),
     standing: (groupId) => read(groupId, (machine) => groupStanding(machine, groupId)),
     rejections,
+    rebalances: (groupId) => news.rebalancesOf(groupId),
+    clients: (groupId) => read(groupId, (machine) => memberClients(machine, groupId)),
+    unchecked: news.unchecked,
+    countLoss: (commit, log) => read(commit.groupId, (machine) => news.lost(commit, countLoss(machine, commit, log))),
     visitStandings: (visit) => Effect.suspend(() => visitStandings(runtime.shards(), visit)),
     fetchOffsets: (groupId, topics, requireStable, reader = NO_MEMBER) =>
       Effect.map(
@@ -328,6 +331,18 @@ const make = Effect.gen(function* () {
 })
 
 type Shard = CoordinatorShard<GroupMachine, GroupCommand, GroupRecord, GroupResult>
+
+/** It changes no offset and writes no record, so it can run as a read. */
+const countLoss = (
+  machine: GroupMachine,
+  { groupId, topic, partition, before, after }: Recommit,
+  log: LogStart
+): number => {
+  const offsets = machine.groups.get(groupId)?.offsets
+  const current = offsets?.get(topic, partition)
+  if (offsets === undefined || current === undefined || !continues(after, current)) return 0
+  return offsets.countLoss(topic, partition, moveBetween(before, after), log)
+}
 
 const endTransaction = (
   shard: Shard | ErrorCode,

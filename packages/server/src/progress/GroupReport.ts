@@ -20,7 +20,9 @@ const ID_LENGTH_PER_CAUSE = 128
 /** The lag as time is measured in this many partitions of groups with members, and of groups without. */
 const TIMED_MAX = { members: 20_000, others: 10_000 }
 
-export interface LaggingPair extends Pair, Pick<TopicLag, "lag" | "deleted" | "states"> {
+export interface LaggingPair extends Pair, Pick<TopicLag, "lag" | "passed" | "states"> {
+  /** The deleted offsets that the group has yet to pass. */
+  readonly deleted: number
   /** The number of partitions that `lag` leaves out. */
   readonly unknown: number
 }
@@ -59,6 +61,7 @@ export class GroupReport {
   readonly lags = new Ranking<LaggingPair>(byLag)
   readonly partial = new Ranking<LaggingPair>((a, b) => b.unknown - a.unknown)
   readonly losing = new Ranking<LaggingPair>((a, b) => b.deleted - a.deleted)
+  readonly overtaken = new Ranking<LaggingPair>((a, b) => b.passed - a.passed)
   readonly shares = new Ranking<SharePair>(byUrgency)
   /** The share groups that have a topic or were not surveyed, and those that were not surveyed. */
   shareGroups = 0
@@ -107,15 +110,17 @@ export class GroupReport {
 
   #addPair({ groupId: group, members, topics }: GroupSurvey, survey: TopicSurvey): void {
     const { sums, omitted, causes, deliveries } = survey
-    const { topic, lag, deleted, states, offsets } = sums
+    const { topic, lag, passed, states, offsets } = sums
+    const deleted = sums.deleted - passed
     const activity = this.#activityOf(members, survey)
-    const pair: LaggingPair = { group, topic, activity, lag, deleted, states, unknown: sums.unknown + omitted }
+    const pair: LaggingPair = { group, topic, activity, lag, deleted, passed, states, unknown: sums.unknown + omitted }
     this.pairs.add(pair)
     if (lag !== undefined) this.lags.add(pair)
     if (pair.unknown > 0) this.partial.add(pair)
     this.timed[members > 0 ? "members" : "others"].add({ group, topic, activity, lag, offsets })
     if (deliveries === undefined) {
       if (deleted > 0) this.losing.add(pair)
+      if (passed > 0) this.overtaken.add(pair)
       return
     }
     this.shares.add({ group, topic, activity, lag, deliveries, topics: topics!.length })

@@ -153,15 +153,14 @@ function* surveyOf(draft: Draft, { logs, nowMs, depth, image }: Judging): Work<G
   const progress = draft.shared && Map.groupBy(draft.shared.values(), ({ topic }) => topic)
   const topics: Array<TopicSurvey> = []
   for (const sums of byTopic.values()) {
-    const { topic, deleted: records } = sums
+    const { topic } = sums
     const causes = sums.causes.map((cause) => withLimit(cause, limitMs))
     if (share !== undefined) {
       const deliveries = sumDeliveries(progress?.get(topic) ?? [])
       causes.push(...shareCauses({ group: groupId, topic, counts: share.counts }, deliveries, nowMs))
       topics.push({ sums, omitted: 0, causes, deliveries })
     } else {
-      if (records > 0)
-        causes.push({ reason: { _tag: "unread-records-deleted", group: groupId, topic, records }, forMs: 0 })
+      causes.push(...sums.lossCauses)
       topics.push({ sums, omitted: logs.omittedFrom(sums), causes })
     }
     yield

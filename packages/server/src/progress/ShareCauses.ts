@@ -1,11 +1,10 @@
 /** Finds the causes that follow from a share group's counts. The counts have no times, so it notes when they change. */
 import type { Deliveries } from "@chronik-effect/core/admin/Deliveries.ts"
-import type { Cause, CountReason } from "@chronik-effect/core/conditions/GroupConditions.ts"
+import { type Cause, type CountReason, LOSS_MS } from "@chronik-effect/core/conditions/GroupConditions.ts"
 import type { ShareGroup } from "@chronik-effect/core/group/share/ShareGroup.ts"
 
 /** A dead letter that has not been written after this long is not merely on its way. */
 export const PENDING_MS = 1_000
-const LOSS_MS = 3_600_000
 
 export function shareCauses(
   { group, topic, counts }: { group: string; topic: string; counts: ShareGroup["counts"] },

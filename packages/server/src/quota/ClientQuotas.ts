@@ -12,7 +12,9 @@
  * without authentication. The nodes' own clients, such as the admin API and the schema registry, have no quotas.
  * @see KIP-13, KIP-124 (CPU time), KIP-219, KIP-599 (mutations), KIP-612 (connections)
  */
+
 import type { QuotaKey } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import { RecentThrottles, type ThrottledClients } from "@chronik-effect/core/quota/RecentThrottles.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context, Effect, Layer } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
@@ -92,6 +94,8 @@ export class ClientQuotas extends Context.Service<
     /** Stops reading from the connection for `pauseMs`, because the client has exceeded `quota`. */
     readonly mute: (connection: Connection, pauseMs: number, quota: QuotaKey) => void
     readonly forget: (connection: Connection) => void
+    /** Returns the clients whose fetches a quota has recently delayed. */
+    readonly throttled: () => ThrottledClients
     /** Returns the number of muted connections. */
     readonly muted: () => number
   }
@@ -117,6 +121,7 @@ class Quotas {
   readonly mutation: Meters
   readonly connections: Meters
   readonly muted: MutedConnections
+  readonly #recent = new RecentThrottles()
   readonly #deadlines: Deadlines["Service"]
   readonly #windowMs: number
   readonly #nowMs: () => number
@@ -200,12 +205,18 @@ class Quotas {
     return false
   }
 
+  readonly throttled: ClientQuotas["Service"]["throttled"] = () => this.#recent.list(this.#nowMs())
+
   #pause({ bucket }: Meter): number {
     return Math.min(PAUSE_MS_MAX, bucket.throttleMs(this.#nowMs()))
   }
 
   #muteFor(request: QuotaRequest, pauseMs: number, quota: QuotaKey): number {
     this.muted.mute(request.connection, pauseMs, quota)
+    if (pauseMs > 0 && quota !== "producer_byte_rate") {
+      const client = { clientId: request.clientId ?? "", clientHost: `/${request.connection.remoteAddress}` }
+      this.#recent.note(client, quota, pauseMs, this.#nowMs())
+    }
     return pauseMs
   }
 }
@@ -231,6 +242,7 @@ const make = Effect.gen(function* () {
     admit: quotas.admit,
     mute: quotas.muted.mute,
     forget: quotas.muted.forget,
+    throttled: quotas.throttled,
     muted: () => quotas.muted.size
   })
 })

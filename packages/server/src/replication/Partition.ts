@@ -18,7 +18,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { Arrivals } from "@chronik-effect/core/log/Arrivals.ts"
-import { hasRecords, type Tier } from "@chronik-effect/core/metadata/Tiers.ts"
+import type { Tier } from "@chronik-effect/core/metadata/Tiers.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { failureFromDefect } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { knowsEnd, type Standing } from "@chronik-effect/core/node/Standing.ts"
@@ -147,6 +147,7 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
         if ((signal.config.leaderEpoch ?? -1) > state.config.leaderEpoch) state.epochStartMs = state.nowMillis()
         state.config = { ...state.config, ...signal.config }
         if (signal.config.inSyncReplicas !== undefined) this.#commit.onSignal?.({ _tag: "ReviewStanding" }, nowMicros)
+        state.noteStart()
         // A new leader epoch may end a fetch. New settings do not.
         return signal.config.leaderEpoch === undefined ? undefined : state.wakeReaders()
       case "Retain":
@@ -246,9 +247,10 @@ export class Partition {
   }
   /** The first offset that clients can read. In a tiered log, those below `localStartOffset` are in the archive. */
   get logStartOffset(): number {
-    const { tier, localStartOffset } = this
-    if (tier === undefined) return localStartOffset
-    return hasRecords(tier) ? tier.startOffset : Math.max(tier.startOffset, localStartOffset)
+    return this.#state.logStartOffset
+  }
+  earlierStart(timeMs: number): ReturnType<PartitionState["startAt"]> {
+    return this.#state.startAt(timeMs)
   }
   get tier(): Tier | undefined {
     return this.#state.config.tier

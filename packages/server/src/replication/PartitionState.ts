@@ -7,7 +7,7 @@ import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts
 import { Arrivals } from "@chronik-effect/core/log/Arrivals.ts"
 import { ExpectedRetries } from "@chronik-effect/core/log/ExpectedRetries.ts"
 import type { TransactionTable } from "@chronik-effect/core/log/TransactionTable.ts"
-import type { Tier } from "@chronik-effect/core/metadata/Tiers.ts"
+import { hasRecords, type Tier } from "@chronik-effect/core/metadata/Tiers.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Batches } from "@chronik-effect/core/proposer/Batches.ts"
 import { WaiterQueue } from "@chronik-effect/core/proposer/WaiterQueue.ts"
@@ -63,6 +63,9 @@ export class PartitionState {
   copiedEnd = 0
   readonly arrivals: Arrivals
   readonly passages: Passages
+  /** When the log start moved. Undefined until it first does. */
+  starts: Arrivals | undefined
+  readonly #firstStart: number
   /** When this node learned of the current leader epoch. */
   epochStartMs: number
   /** A shortcut to `store.producers.transactions`. Each commit checks it, and the long way costs two cache misses. */
@@ -80,6 +83,7 @@ export class PartitionState {
     this.localWaiters = new WaiterQueue(batches)
     // Start with the whole log committed: recovery has verified every batch on this node's disk.
     this.watermarks = new Watermarks(store.logStartOffset, store.logEndOffset, store.logEndOffset)
+    this.#firstStart = this.logStartOffset
     this.transactions = new PartitionTransactions(store.producers)
     this.#transactionTable = store.producers.transactions
     this.updateLastStableOffset()
@@ -102,8 +106,29 @@ export class PartitionState {
     this.readers?.moved(offset, this.watermarks.lastStableOffset, this.store.index)
   }
 
+  /** The first offset that clients can read. In a tiered log, it may be in the archive. */
+  get logStartOffset(): number {
+    const [{ tier }, { logStartOffset }] = [this.config, this.watermarks]
+    if (tier === undefined) return logStartOffset
+    return hasRecords(tier) ? tier.startOffset : Math.max(tier.startOffset, logStartOffset)
+  }
+
+  noteStart(): void {
+    const start = this.logStartOffset
+    if (this.starts === undefined && start <= this.#firstStart) return
+    this.starts ??= new Arrivals(this.#firstStart, this.arrivals.startMs)
+    this.starts.reached(start, this.nowMillis())
+  }
+
+  /** Returns a start that the log had at that time, and since when it had it. Before the log was opened, it is the first. */
+  startAt(timeMs: number): { readonly start: number; readonly sinceMs: number } {
+    const start = this.starts?.endAt(timeMs) ?? this.#firstStart
+    return { start, sinceMs: this.starts?.timeOf(start - 1) ?? this.arrivals.startMs }
+  }
+
   /** Wakes all readers after a change other than new records. */
   wakeReaders(): void {
+    this.noteStart()
     this.readers?.wakeAll()
   }
 

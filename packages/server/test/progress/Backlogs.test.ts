@@ -8,6 +8,7 @@ import { expect, it, vi } from "vitest"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import * as DescribeBacklogs from "../../src/handlers/groups/DescribeBacklogs.ts"
 import { type BacklogQuery, backlogIn, searchBacklogs } from "../../src/progress/Backlogs.ts"
+import { ClientQuotas } from "../../src/quota/ClientQuotas.ts"
 import type { Partition } from "../../src/replication/Partition.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
 import { run, startNode } from "../replication/PartitionHarness.ts"
@@ -198,7 +199,10 @@ it("reads a cold segment through the store, releases each read, and leaves a log
 it("tells another node the facts by that node's clock, and none while the end of the log may be stale", () =>
   withLog("rr", function* (log) {
     const serving = (_: string, partition: number) => (partition === 1 ? log : ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    const { handle } = yield* Effect.provideService(DescribeBacklogs.make, Partitions, { serving } as never)
+    const { handle } = yield* DescribeBacklogs.make.pipe(
+      Effect.provideService(Partitions, { serving } as never),
+      Effect.provideService(ClientQuotas, {} as never)
+    )
     const ask = () => handle({ nowMs: 500, backlogs: [at(1), at(1, { partition: 2 })] } as never)
     const moved = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
     expect((yield* ask()).backlogs).toMatchObject([{ end: 2, next: 1, nextMs: 3_500 }, moved])

@@ -14,6 +14,7 @@ import * as DescribeGroupStates from "../../src/handlers/groups/DescribeGroupSta
 import { MetadataStore } from "../../src/metadata/MetadataStore.ts"
 import { makeGroupReport } from "../../src/progress/GroupReport.ts"
 import { type Depth, type GroupSurvey, makeGroupSurvey } from "../../src/progress/GroupSurvey.ts"
+import { ClientQuotas } from "../../src/quota/ClientQuotas.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
 import { ShareGroups } from "../../src/share/ShareGroups.ts"
 import { imageOf, layerPeers, type Placement } from "./SurveyedNode.ts"
@@ -287,8 +288,11 @@ describe("a share group", () => {
     const groups = [shareOf(groupId)]
     const report = Effect.flatMap(
       DescribeGroupStates.make,
-      ({ handle }): Effect.Effect<unknown> => handle({ groupId: null, moreGroupIds: [] })
-    ).pipe(Effect.provideService(GroupCoordinator, coordinatorOf(groups)))
+      ({ handle }): Effect.Effect<unknown> => handle({ groupId: null, moreGroupIds: [], includeMembers: false })
+    ).pipe(
+      Effect.provideService(ClientQuotas, { active: {} } as ClientQuotas["Service"]),
+      Effect.provideService(GroupCoordinator, coordinatorOf(groups))
+    )
     const { result } = play([], (_, connect) =>
       onNode(report, { kinds: ["led"], groups, depth: "full", progress }, connect)
     )

@@ -51,7 +51,7 @@ export const group: Command = {
       name: "describe",
       doc: "Show a group's members, offsets and lag, and why it is behind",
       notes: [
-        "STATE is caught up, advancing, not advancing, blocked, no member, rebalancing, no commit or unknown. Each cause and its remedy follow the table.",
+        "STATE is caught up, empty, advancing, not advancing, blocked, no member, rebalancing, no commit or unknown. Each cause and its remedy follow the table.",
         "COMMITTED is the offset at which the group continues, so it has passed every record with a lower offset.",
         "LAG counts the unread offsets that the log still has. Without a committed offset, it is unknown.",
         "LAG-TIME is the age of the first unread record, by its timestamp, and needs the Read permission on the topic."

@@ -2,6 +2,7 @@
 
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { type Membership, membershipOf } from "@chronik-effect/client/admin/GroupMembers.ts"
 import { type Position, positionsOf } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { type RejectedMember, rejectedMembersOf } from "@chronik-effect/client/admin/GroupStates.ts"
 import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
@@ -13,6 +14,13 @@ import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { repeatsState, summarizeStates } from "@chronik-effect/core/model/GroupCauses.ts"
+import {
+  byAttention,
+  rebalanceText,
+  subscriptionText,
+  throttleText,
+  UNREAD_LABELS
+} from "@chronik-effect/core/model/GroupMembers.ts"
 import { type LagTotal, totalLag } from "@chronik-effect/core/model/Lag.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { ageText } from "@chronik-effect/core/text/Units.ts"
@@ -24,6 +32,7 @@ import { withClient } from "../../connect/WithClient.ts"
 import { numberColumns, renderTable } from "../../render/table.ts"
 
 const COUNT_MS_MAX = 5_000
+const MEMBER_ROWS_MAX = 100
 const LAG_LIMITS = { readsPerLeader: 10_000, readsPerRequest: 128, timeoutMs: 5_000 }
 
 type TimedPosition = Position & { readonly lagMs: number | null }
@@ -67,7 +76,14 @@ const timedPositions = Effect.fnUntraced(function* (client: KafkaClient, groupId
   const group = yield* describeOrExplain(client, groupId)
   const progress = yield* positionsOf(client, group)
   const positions = yield* withLagTimes(client, groupId, progress.positions, new LagTimes(), LAG_LIMITS)
-  return { group, positions, rejectedMembers: progress.rejectedMembers, total: totalLag({ ...progress, positions }) }
+  const membership = yield* membershipOf(client, group, progress)
+  return {
+    group,
+    positions,
+    membership,
+    rejectedMembers: progress.rejectedMembers,
+    total: totalLag({ ...progress, positions })
+  }
 })
 
 function printStates(positions: ReadonlyArray<Position>): void {
@@ -88,7 +104,7 @@ function printFindings({ lag, lagMin = lag, isLagPartial, lagMax, findings = [] 
 
 export async function describe(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
-  const [{ group, positions, rejectedMembers, total }, waiting] = await withClient(parsed, (client) =>
+  const [{ group, positions, membership, rejectedMembers, total }, waiting] = await withClient(parsed, (client) =>
     Effect.all([
       timedPositions(client, groupId),
       isSet(parsed, "json") ? Effect.undefined : waitingJobs(client, groupId)
@@ -103,13 +119,17 @@ export async function describe(parsed: Parsed): Promise<number> {
       lag: position.lag ?? position.lagMax ?? null,
       lagMax: position.lagMax,
       ...(position.deleted ? { deleted: position.deleted } : {}),
+      passed: position.passed,
       member: position.member?.memberId ?? null,
       ...(group.type === "share" ? { members: position.members.map(({ memberId }) => memberId) } : {}),
       lagMs: position.lagMs,
       diagnosis: position.diagnosis
     }))
-    const { subscribed: _, ...described } = group
-    print(JSON.stringify({ ...described, rejectedMembers, positions: shown, ...total }))
+    const members = group.members.map((member, at) => {
+      const { subscribed, throttled } = membership.members[at]!
+      return { ...member, subscribed, throttled }
+    })
+    print(JSON.stringify({ ...group, ...membership, members, rejectedMembers, positions: shown, ...total }))
     return 0
   }
   const { type, state, assignor, members } = group
@@ -117,9 +137,13 @@ export async function describe(parsed: Parsed): Promise<number> {
   print(`Group ${groupId}  ${type}  ${state}  ${plural(members.length, "member")}${by}`)
   if (total.findings?.some(({ reason }) => reason._tag === "group-without-offsets")) {
     print(`The group has no ${type === "share" ? "start" : "committed"} offsets and no assigned partitions.`)
-  } else if (positions.length > 0) print(type === "share" ? shareTables(group, positions) : offsetsTable(positions))
+  }
+  if (positions.length > 0 || membership.unreadTopics)
+    print((type === "share" ? shareTable : offsetsTable)(positions, membership))
   printStates(positions)
+  printMembers(membership)
   for (const member of rejectedMembers ?? []) print(["", rejectedText(member), `  ${errorText(member)}`])
+  printRebalances(membership)
   printFindings(total)
   if (waiting) print(["", `The lag does not include ${waiting}. See "group jobs".`])
   return 0
@@ -132,7 +156,11 @@ const lagTimeCell = ({ lagMs }: TimedPosition): string => (lagMs === null ? "-" 
 
 const clientOf = ({ clientId, clientHost }: GroupAdmin.GroupMember): string => `${clientId} ${clientHost}`
 
-const offsetsTable = (positions: ReadonlyArray<TimedPosition>): ReadonlyArray<string> =>
+/** Returns a row for each subscribed topic that has no position. */
+const unreadRows = ({ unreadTopics = [] }: Membership, blanks: number): ReadonlyArray<ReadonlyArray<string>> =>
+  unreadTopics.map(({ topic, state }) => [printable(topic), ...Array<string>(blanks).fill("-"), UNREAD_LABELS[state]])
+
+const offsetsTable = (positions: ReadonlyArray<TimedPosition>, membership: Membership): ReadonlyArray<string> =>
   renderTable(
     [
       { title: "TOPIC" },
@@ -142,33 +170,62 @@ const offsetsTable = (positions: ReadonlyArray<TimedPosition>): ReadonlyArray<st
       ...numberColumns("LAG-TIME"),
       { title: "STATE" }
     ],
-    positions.map((one) => [
-      ...offsetCells(one),
-      one.member?.memberId ?? "-",
-      one.member ? clientOf(one.member) : "-",
-      lagTimeCell(one),
-      one.diagnosis.label
-    ])
+    [
+      ...positions.map((one) => [
+        ...offsetCells(one),
+        one.member?.memberId ?? "-",
+        one.member ? clientOf(one.member) : "-",
+        lagTimeCell(one),
+        one.diagnosis.label
+      ]),
+      ...unreadRows(membership, 7)
+    ]
   )
 
-/** Lists the members separately, because many can share a partition. */
-function shareTables(
-  { members }: GroupAdmin.DescribedGroup,
-  positions: ReadonlyArray<TimedPosition>
-): ReadonlyArray<string> {
-  const offsets = renderTable(
+/** It counts the members, because many can share a partition. */
+const shareTable = (positions: ReadonlyArray<TimedPosition>, membership: Membership): ReadonlyArray<string> =>
+  renderTable(
     [
       { title: "TOPIC" },
       ...numberColumns("PARTITION", "START", "END", "LAG", "MEMBERS", "LAG-TIME"),
       { title: "STATE" }
     ],
-    positions.map((one) => [...offsetCells(one), String(one.members.length), lagTimeCell(one), one.diagnosis.label])
+    [
+      ...positions.map((one) => [
+        ...offsetCells(one),
+        String(one.members.length),
+        lagTimeCell(one),
+        one.diagnosis.label
+      ]),
+      ...unreadRows(membership, 6)
+    ]
   )
-  if (members.length === 0) return offsets
-  const rows = members.map((member) => [member.memberId, clientOf(member), String(member.assignment.length)])
-  return [
-    ...offsets,
-    "",
-    ...renderTable([{ title: "MEMBER" }, { title: "CLIENT" }, ...numberColumns("PARTITIONS")], rows)
-  ]
+
+function printMembers({ members, notes = [] }: Membership): void {
+  if (members.length === 0) return
+  const shown = members.length > MEMBER_ROWS_MAX ? members.toSorted(byAttention).slice(0, MEMBER_ROWS_MAX) : members
+  const table = renderTable(
+    [
+      { title: "MEMBER" },
+      { title: "CLIENT" },
+      ...numberColumns("PARTITIONS"),
+      { title: "SUBSCRIBES" },
+      { title: "THROTTLED" }
+    ],
+    shown.map((one) => [
+      one.member,
+      `${one.clientId} /${one.host}`,
+      String(one.partitions),
+      subscriptionText(one),
+      throttleText(one)
+    ])
+  )
+  const more = members.length - shown.length
+  print(["", ...table, ...(more > 0 ? [`The table leaves out ${plural(more, "more member")}. --json lists all.`] : [])])
+  if (notes.length > 0) print(["", ...notes.map(printable)])
+}
+
+function printRebalances({ rebalances = [] }: Membership): void {
+  if (rebalances.length > 0)
+    print(["", "Last rebalances", ...rebalances.map((one) => `  ${printable(rebalanceText(one))}`)])
 }

@@ -78,7 +78,7 @@ describe("a member that has not committed", () => {
   })
 })
 
-it("tells deleted records from waiting ones, until the group has passed them", async () => {
+it("tells deleted records from waiting ones, and keeps their total once the group has passed them", async () => {
   await fill("late")
   await admin.resetGroup({ group: "late", topics: [{ topic: "late" }], to: { offset: 2 } })
   await admin.deleteRecords({ topic: "late", partition: 0, offset: 7 })
@@ -89,7 +89,14 @@ it("tells deleted records from waiting ones, until the group has passed them", a
   expect(await metric("chronik_group_lag_records", "late")).toBe(3)
   expect(await metric("chronik_group_deleted_records", "late")).toBe(5)
   await admin.resetGroup({ group: "late", to: "earliest" })
-  for (const total of await totals("late")) expect(total).not.toHaveProperty("findings")
+  await admin.resetGroup({ group: "late", to: "latest" })
+  const passed = { ...reason, passedAgoMs: expect.any(Number) }
+  expect(await totals("late")).toMatchObject(thrice({ lag: 0, deleted: 5, findings: [{ reason: passed }] }))
+  expect(await metric("chronik_group_lost_records_total", "late")).toBe(5)
+  expect((await commandLine("doctor", broker.bootstrap)).stdout).toContain("5 records of late were deleted")
+  expect(await Array.fromAsync(admin.events({ kinds: ["records-lost"], last: 1_000, follow: false }))).toMatchObject([
+    { group: "late", topic: "late", text: expect.stringContaining("up to 5 records") }
+  ])
   expect(await metric("chronik_group_deleted_records", "late")).toBeUndefined()
 })
 

@@ -5,11 +5,14 @@
  * is identified by its instance id. If it rejoins without a member id, it replaces the existing member with that
  * instance id. The replacement causes no rebalance if the group is stable and would select the same protocol again.
  */
+
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type JoinCommand, joinError, syncError } from "../model/Commands.ts"
 import { MEMBERS_MAX, NEW_MEMBER_JOIN_TIMEOUT_MS, PENDING_MEMBERS_MAX, PROTOCOLS_MAX } from "../model/GroupConfig.ts"
+import type { Trigger } from "../model/Rebalances.ts"
 import type { ClassicGroup } from "./ClassicGroup.ts"
+import { CONSUMER_PROTOCOL_TYPE, topicsOf } from "./ConsumerSubscription.ts"
 import { copyProtocols, hasSameProtocols, type Member, makeMember } from "./Member.ts"
 import { validateMember } from "./Membership.ts"
 import {
@@ -24,7 +27,8 @@ import {
   removeMember,
   renewSession,
   respondToJoin,
-  respondToSync
+  respondToSync,
+  triggered
 } from "./Rebalance.ts"
 
 /** Runs the checks that do not depend on the group's state. */
@@ -141,6 +145,7 @@ const addMember = (
   if (group.members.size === 0) group.protocolType = command.protocolType
   group.add(member)
   group.setJoinTicket(member, ticket)
+  triggered(context, group, { kind: "joined", member, reason: command.reason })
   renewSession(context, builder, group, memberId, NEW_MEMBER_JOIN_TIMEOUT_MS)
   rebalanceOrComplete(context, builder, group)
 }
@@ -176,8 +181,25 @@ const rejoin = (
     case "PreparingRebalance":
       break
   }
+  const trigger = rejoinTrigger(context, group, command, member)
+  if (trigger !== undefined) triggered(context, group, trigger)
   updateMember(builder, group, ticket, command, member)
   rebalanceOrComplete(context, builder, group)
+}
+
+/** Returns undefined if the member only follows a rebalance that has another trigger. */
+const rejoinTrigger = (
+  context: ClassicContext,
+  group: ClassicGroup,
+  { protocols, reason }: JoinCommand,
+  member: Member
+): Trigger | undefined => {
+  const namesIn = ([first]: JoinCommand["protocols"]): string | undefined =>
+    group.protocolType === CONSUMER_PROTOCOL_TYPE && first ? topicsOf(first.metadata)?.toSorted().join() : undefined
+  if (namesIn(protocols) !== namesIn(member.protocols)) return { kind: "resubscribed", member, reason }
+  if (group.state === "PreparingRebalance") return undefined
+  const hasNewTopics = group.state === "Stable" && group.topicsHash !== context.hashOfTopics(group)
+  return hasNewTopics ? { kind: "topics-changed" } : { kind: "rejoined", member, reason }
 }
 
 /** Updates the member's protocols and timeouts, and makes its join wait for the rebalance. */
@@ -224,6 +246,7 @@ const replaceMember = (
   group.replace(old.memberId, member)
   renewSession(context, builder, group, memberId, member.sessionTimeoutMs)
   if (group.state !== "Stable" || group.selectProtocol() !== group.protocolName) {
+    triggered(context, group, { kind: "restarted", member })
     group.setJoinTicket(member, ticket)
     if (group.state === "PreparingRebalance") maybeCompleteJoinPhase(context, builder, group)
     // Rebalance again. If the generation is still awaiting its assignment, the leader knows only the old member id and
@@ -231,6 +254,8 @@ const replaceMember = (
     else prepareRebalance(context, builder, group)
     return
   }
+  // The record repeats the generation.
+  context.observer.triggered(group.groupId, group.generation - 1, { kind: "restarted", member })
   builder.append(groupRecord(group, group.currentAssignments()))
   const leads = group.isLeader(memberId)
   if (command.supportsSkippingAssignment) {

@@ -5,9 +5,11 @@
  * rebalance, a heartbeat gets REBALANCE_IN_PROGRESS, which makes the member rejoin. Such a heartbeat still renews the
  * session.
  */
+
 import { NO_TICKET } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { HeartbeatCommand, LeaveCommand, LeaveResult, LeavingMember } from "../model/Commands.ts"
+import type { Trigger } from "../model/Rebalances.ts"
 import type { ClassicGroup } from "./ClassicGroup.ts"
 import {
   type ClassicContext,
@@ -15,7 +17,8 @@ import {
   maybeCompleteJoinPhase,
   rebalanceOrComplete,
   removeMember,
-  renewSession
+  renewSession,
+  triggered
 } from "./Rebalance.ts"
 
 /**
@@ -62,24 +65,38 @@ export const leave = (
 ): LeaveResult => {
   const before = group.members.size
   const members = command.members.map((identity) => {
-    const errorCode = leaveOne(context, builder, group, identity)
+    const errorCode = leaveOne(context, builder, group, { ...identity, sender: command.clientId })
     return { memberId: identity.memberId, groupInstanceId: identity.groupInstanceId, errorCode }
   })
   afterRemoval(context, builder, group, group.members.size < before)
   return { _tag: "Leave", errorCode: ErrorCode.NONE, members }
 }
 
+type Leaving = LeavingMember & { readonly sender: string | undefined }
+
+/** A member leaves with its own member id and client id. Anyone else is an operator. */
+export const leaveTrigger = (
+  { memberId, sender, reason }: Leaving,
+  member: NonNullable<Trigger["member"]>
+): Trigger => ({
+  kind: memberId === "" || (sender ?? member.clientId) !== member.clientId ? "removed" : "left",
+  member,
+  reason
+})
+
 const leaveOne = (
   context: ClassicContext,
   builder: GroupDecisionBuilder,
   group: ClassicGroup,
-  { memberId, groupInstanceId }: LeavingMember
+  leaving: Leaving
 ): ErrorCode => {
+  const { memberId, groupInstanceId } = leaving
   if (memberId === "") {
     // An operator can remove a static member by its instance id alone.
     const current = groupInstanceId === null ? undefined : group.staticMembers.get(groupInstanceId)
     if (current === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
     group.note("Left", current)
+    triggered(context, group, leaveTrigger(leaving, group.members.get(current)!))
     removeMember(context, builder, group, current)
     return ErrorCode.NONE
   }
@@ -88,6 +105,8 @@ const leaveOne = (
     if (error !== ErrorCode.NONE) return error
   }
   group.note("Left", memberId)
+  const member = group.members.get(memberId)
+  if (member !== undefined) triggered(context, group, leaveTrigger(leaving, member))
   removeMember(context, builder, group, memberId)
   return ErrorCode.NONE
 }
@@ -108,6 +127,7 @@ export const sessionExpired = (
     if (member.joinTicket !== NO_TICKET || member.syncTicket !== NO_TICKET) return
   }
   group.note("SessionExpired", memberId)
+  if (member !== undefined) triggered(context, group, { kind: "session-expired", member })
   removeMember(context, builder, group, memberId)
   afterRemoval(context, builder, group, member !== undefined)
 }

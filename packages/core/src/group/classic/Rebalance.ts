@@ -7,6 +7,7 @@
  * phase removes members that did not sync. The first rebalance of an empty group stays open for
  * `initialRebalanceDelayMs` and is extended while new members keep joining.
  */
+
 import type { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import { type DecisionBuilder, NO_TICKET } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
@@ -19,7 +20,9 @@ import {
   syncError
 } from "../model/Commands.ts"
 import type { GroupConfig } from "../model/GroupConfig.ts"
+import type { GroupObserver } from "../model/GroupObserver.ts"
 import type { GroupRecord } from "../model/GroupRecord.ts"
+import type { Trigger } from "../model/Rebalances.ts"
 import type { ClassicGroup, GroupTimerEvent } from "./ClassicGroup.ts"
 import type { Member } from "./Member.ts"
 
@@ -28,7 +31,13 @@ export type GroupDecisionBuilder = DecisionBuilder<GroupRecord, GroupResult>
 export interface ClassicContext {
   readonly config: GroupConfig
   readonly timers: DeadlineHeap<GroupTimerEvent>
+  readonly observer: GroupObserver
+  readonly hashOfTopics: (group: ClassicGroup) => number
 }
+
+/** Reports a reason for the group's next generation. */
+export const triggered = ({ observer }: ClassicContext, group: ClassicGroup, trigger: Trigger): void =>
+  observer.triggered(group.groupId, group.generation, trigger)
 
 const NO_ASSIGNMENTS: ReadonlyMap<string, Uint8Array> = new Map()
 
@@ -169,6 +178,7 @@ export const syncPhaseExpired = (context: ClassicContext, builder: GroupDecision
   if (group.pendingSyncs.size === 0) return
   for (const memberId of [...group.pendingSyncs]) {
     group.note("SyncTimedOut", memberId)
+    triggered(context, group, { kind: "poll-interval-exceeded", member: group.members.get(memberId) })
     removeMember(context, builder, group, memberId)
   }
   prepareRebalance(context, builder, group)
@@ -215,6 +225,7 @@ const completeJoinPhase = (context: ClassicContext, builder: GroupDecisionBuilde
   group.initialDelay = undefined
   for (const member of [...group.members.values()]) {
     if (member.joinTicket === NO_TICKET && member.groupInstanceId === null) {
+      triggered(context, group, { kind: "poll-interval-exceeded", member })
       removeMember(context, builder, group, member.memberId)
     }
   }

@@ -6,11 +6,13 @@
  * assignment, a sync returns the current assignment, and a heartbeat reports when the member must rejoin. A member that
  * is asked to rejoin must join within its rebalance timeout and then sync within the same timeout, or it is removed.
  */
+
 import type { Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { CONSUMER_PROTOCOL_TYPE } from "../classic/ConsumerSubscription.ts"
 import { join as joinClassicGroup } from "../classic/Join.ts"
 import { copyProtocols } from "../classic/Member.ts"
+import { leaveTrigger } from "../classic/Membership.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import {
   type HeartbeatCommand,
@@ -29,7 +31,7 @@ import { partitionsOf } from "../model/PartitionSets.ts"
 import { SUBSCRIBED_TOPICS_MAX } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { assignmentFor, ownedOf, readSubscription } from "./ClassicProtocol.ts"
-import { type ConsumerContext, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
+import { type ConsumerContext, currentAssignmentOf, renewSession, triggered, write } from "./ConsumerContext.ts"
 import { remove } from "./Departure.ts"
 import { reconcileMember } from "./MemberStep.ts"
 import {
@@ -125,6 +127,7 @@ const join = (
     write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
   }
   const changed = before === undefined || !sameSubscription(before, member)
+  if (changed) triggered(context, group, { kind: before ? "resubscribed" : "joined", member, reason: command.reason })
   const downgrades = before?.classic === null && command.groupInstanceId !== null && shouldDowngrade(context, group)
   const generation = group.epoch
   refreshSubscriptions(context, builder, group, changed)
@@ -218,12 +221,16 @@ export const leaveConsumerGroup = (
   command: LeaveCommand
 ): LeaveResult => {
   const leaving = new Set<string>()
-  const members = command.members.map(({ memberId, groupInstanceId }) => {
+  const members = command.members.map((identity) => {
+    const { memberId, groupInstanceId } = identity
     // An operator can remove a static member by its instance id alone.
     const isByInstance = memberId === "" && groupInstanceId !== null
     const resolvedId = isByInstance ? (group.staticMembers.get(groupInstanceId) ?? "") : memberId
     const errorCode = rejectNonMember(group, resolvedId, groupInstanceId)?.errorCode ?? ErrorCode.NONE
-    if (errorCode === ErrorCode.NONE) leaving.add(resolvedId)
+    if (errorCode === ErrorCode.NONE) {
+      leaving.add(resolvedId)
+      triggered(context, group, leaveTrigger({ ...identity, sender: command.clientId }, group.members.get(resolvedId)!))
+    }
     // The client finds each result by the identity that it sent.
     return { memberId, groupInstanceId, errorCode }
   })

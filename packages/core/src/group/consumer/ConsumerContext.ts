@@ -1,6 +1,7 @@
 /**
  * The context that all consumer group operations share, and `write`, the only way for them to write a record.
  */
+
 import { assert } from "../../base/Assert.ts"
 import type { Room } from "../../memory/MemoryAccount.ts"
 import type { ClassicContext, GroupDecisionBuilder } from "../classic/Rebalance.ts"
@@ -12,6 +13,7 @@ import {
   NO_EPOCH_PARTITIONS
 } from "../model/ConsumerRecord.ts"
 import type { GroupMetadataRecord } from "../model/GroupRecord.ts"
+import type { Trigger } from "../model/Rebalances.ts"
 import type { ConsumerEnvironment, TopicsView } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import type { GroupTable } from "../state/GroupTable.ts"
@@ -80,3 +82,7 @@ export const renewSession = (
   const timeoutMs = member.classic?.sessionTimeoutMs ?? context.environment.settingsOf(groupId).sessionTimeoutMs
   context.timers.start("Session", groupId, memberId, builder.now.timerMs + timeoutMs)
 }
+
+/** Reports a reason for the group's next epoch. */
+export const triggered = ({ classic }: ConsumerContext, group: ConsumerGroup, trigger: Trigger): void =>
+  classic.observer.triggered(group.groupId, group.epoch, trigger)

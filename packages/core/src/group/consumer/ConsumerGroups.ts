@@ -46,7 +46,13 @@ import {
   leaveConsumerGroup,
   syncWithConsumerGroup
 } from "./ClassicMembers.ts"
-import { type ConsumerContext, type ConsumerMemory, currentAssignmentOf, renewSession } from "./ConsumerContext.ts"
+import {
+  type ConsumerContext,
+  type ConsumerMemory,
+  currentAssignmentOf,
+  renewSession,
+  triggered
+} from "./ConsumerContext.ts"
 import { planConsumerExpiry } from "./ConsumerOffsets.ts"
 import { remove } from "./Departure.ts"
 import { consumerHeartbeat } from "./Heartbeat.ts"
@@ -187,6 +193,8 @@ export class ConsumerGroups {
       group?.type === "consumer" && group.members.has(memberId),
       `a timer outlived member ${memberId} of ${groupId}`
     )
+    const kind = event.kind === "Session" ? "session-expired" : "poll-interval-exceeded"
+    triggered(this.context, group, { kind, member: group.members.get(memberId) })
     remove(this.context, builder, group, new Set([memberId]))
     return groupId
   }

@@ -16,7 +16,7 @@ import {
 import { NO_EPOCH_PARTITIONS } from "../model/ConsumerRecord.ts"
 import { partitionsOf, withAssignmentEpoch } from "../model/PartitionSets.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
-import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
+import { type ConsumerContext, currentAssignmentOf, triggered, write } from "./ConsumerContext.ts"
 import { STATIC_LEAVE_EPOCH } from "./HeartbeatValidation.ts"
 import { rejectNonMember, removeMember } from "./Membership.ts"
 import { downgrade, shouldDowngrade } from "./Migration.ts"
@@ -38,7 +38,10 @@ export const leave = (
   const rejection = rejectNonMember(group, memberId, command.instanceId)
   if (rejection !== undefined) return rejection
   if (memberEpoch === STATIC_LEAVE_EPOCH) leaveTemporarily(context, builder, group, memberId)
-  else remove(context, builder, group, new Set([memberId]))
+  else {
+    triggered(context, group, { kind: "left", member: group.members.get(memberId) })
+    remove(context, builder, group, new Set([memberId]))
+  }
   return {
     _tag: "ConsumerHeartbeat",
     errorCode: ErrorCode.NONE,

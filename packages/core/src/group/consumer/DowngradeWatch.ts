@@ -11,7 +11,7 @@
  */
 import type { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { CONSUMER_PROTOCOL_TYPE, subscribedTopics } from "../classic/ConsumerSubscription.ts"
-import { type GroupDecisionBuilder, prepareRebalance } from "../classic/Rebalance.ts"
+import { type GroupDecisionBuilder, prepareRebalance, triggered } from "../classic/Rebalance.ts"
 import type { TopicsView } from "../state/ConsumerEnvironment.ts"
 import { readMember } from "./ClassicProtocol.ts"
 import type { ConsumerContext } from "./ConsumerContext.ts"
@@ -30,7 +30,9 @@ export const checkTopics = (context: ConsumerContext, builder: GroupDecisionBuil
   const metadataHash = hashOf(subscribedTopics(group) ?? [], topics)
   group.downgradeWatch = { topicsSeen: context.topicChanges, metadataHash }
   const isCurrent = isLoaded ? assignmentsFit(group, topics) : metadataHash === watch.metadataHash
-  if (!isCurrent) prepareRebalance(context.classic, builder, group)
+  if (isCurrent) return
+  triggered(context.classic, group, { kind: "topics-changed" })
+  prepareRebalance(context.classic, builder, group)
 }
 
 /** Whether every assignment has the form that a downgrade writes. Only a client's assignor adds user data. */

@@ -18,7 +18,14 @@ import {
 import { type MemberMetadata, MemberState } from "../model/ConsumerRecord.ts"
 import { isSubset, listOwned, sameOwned } from "../model/PartitionSets.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
-import { type ConsumerContext, consumerGroup, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
+import {
+  type ConsumerContext,
+  consumerGroup,
+  currentAssignmentOf,
+  renewSession,
+  triggered,
+  write
+} from "./ConsumerContext.ts"
 import { leave } from "./Departure.ts"
 import { JOIN_EPOCH, LEAVE_EPOCH, rejectRegex, STATIC_LEAVE_EPOCH, validateHeartbeat } from "./HeartbeatValidation.ts"
 import { reconcileMember } from "./MemberStep.ts"
@@ -74,6 +81,7 @@ const heartbeat = (
     write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
   }
   const changed = before === undefined ? !isEmptySubscription(member) : !sameSubscription(before, member)
+  if (changed) triggered(context, group, { kind: before === undefined ? "joined" : "resubscribed", member })
   const assignedBefore = currentAssignmentOf(group, memberId).assigned
   refreshSubscriptions(context, builder, group, changed, command.asker)
   refreshTarget(context, builder, group)

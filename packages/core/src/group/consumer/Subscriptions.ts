@@ -19,7 +19,7 @@ import {
   type TopicsView
 } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
-import { type ConsumerContext, write } from "./ConsumerContext.ts"
+import { type ConsumerContext, triggered, write } from "./ConsumerContext.ts"
 
 /** The first group epoch. It is not 0, because member epoch 0 means "join". */
 const FIRST_EPOCH = 1
@@ -48,8 +48,9 @@ export const refreshSubscriptions = (
   // span several batches can be partially committed, leaving a membership change without its epoch bump.
   const isPartiallyCommitted =
     group.topicsSeen < 0 && group.epoch > 0 && group.epoch === group.targetEpoch && !targetFits(group, topics)
-  if (changed || regexesChanged || isPartiallyCommitted || metadataHash !== group.metadataHash)
-    bumpEpoch(context, builder, group, metadataHash)
+  const hasNewTopics = regexesChanged || metadataHash !== group.metadataHash
+  if (!changed && hasNewTopics && group.epoch > 0) triggered(context, group, { kind: "topics-changed" })
+  if (changed || hasNewTopics || isPartiallyCommitted) bumpEpoch(context, builder, group, metadataHash)
   else if (group.epoch === 0) writeEpoch(context, builder, group, FIRST_EPOCH, metadataHash)
   group.topicsSeen = context.topicChanges
 }

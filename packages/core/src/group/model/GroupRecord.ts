@@ -29,6 +29,15 @@ export interface GroupMetadata {
   readonly members: ReadonlyArray<GroupMemberRecord>
 }
 
+/** The records of a partition that were deleted unread, and that the group's commits have passed since. */
+export interface UnreadLoss {
+  readonly records: number
+  /** The offsets below it are counted. */
+  readonly endOffset: number
+  /** The time of the last commit that passed any. */
+  readonly atMs: number
+}
+
 export interface CommittedOffset {
   readonly offset: number
   readonly leaderEpoch: number
@@ -37,6 +46,8 @@ export interface CommittedOffset {
   /** -1 if the offset has no expiration time of its own, so the broker's retention applies. */
   readonly expireTimestamp: number
   readonly topicId: string
+  /** Absent if there is none. */
+  readonly loss?: UnreadLoss
 }
 
 export interface GroupMetadataRecord {

@@ -2,7 +2,9 @@
  * An index of the groups that have offsets in each open transaction, so that ending a transaction does not scan all
  * groups.
  */
+import type { GroupObserver } from "../model/GroupObserver.ts"
 import type { GroupEntry } from "../state/GroupTable.ts"
+import { recommitsOf } from "./CommitLosses.ts"
 
 export class OffsetTransactions {
   readonly #groups = new Map<number, Set<string>>()
@@ -15,12 +17,14 @@ export class OffsetTransactions {
   endTransaction(
     producerId: number,
     committed: boolean,
-    entries: ReadonlyMap<string, GroupEntry>
+    entries: ReadonlyMap<string, GroupEntry>,
+    observer: GroupObserver
   ): ReadonlySet<string> {
     const groups = this.#groups.get(producerId)
     if (groups === undefined) return NO_GROUPS
     this.#groups.delete(producerId)
-    for (const groupId of groups) entries.get(groupId)?.offsets.endTransaction(producerId, committed)
+    for (const groupId of groups)
+      entries.get(groupId)?.offsets.endTransaction(producerId, committed, recommitsOf(observer, groupId))
     return groups
   }
 }

@@ -45,6 +45,7 @@ export const shareHeartbeat = (
   if (problem !== undefined) return shareRejection(command, problem)
   const group = table.groups.get(groupId)!
   if (leaves) {
+    table.triggered(group, { kind: "left", member: group.members.get(memberId) })
     removeMember(table, builder, groupId, memberId)
     refreshEpoch(table, builder, group)
     return { ...SUCCESS, memberId, memberEpoch, heartbeatIntervalMs: 0, assignment: null }
@@ -95,7 +96,9 @@ const updateMember = (
 
   if (!isSame) table.write(builder, { _tag: "ShareMember", groupId, memberId, value })
   const group = table.groups.get(groupId)!
-  refreshEpoch(table, builder, group)
+  const hasSameNames = before !== undefined && sameNames(before.subscribedTopicNames, subscribedTopicNames)
+  const kind = before === undefined ? "joined" : "resubscribed"
+  refreshEpoch(table, builder, group, hasSameNames ? { kind: "topics-changed" } : { kind, member: value })
   for (const topic of topics) initializeTopic(table, builder, group, topic)
   group.topicsSeen = version
   return undefined

@@ -10,6 +10,7 @@ import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { hashOfTexts } from "../consumer/Subscriptions.ts"
 import { MemberState, type Partitions } from "../model/ConsumerRecord.ts"
 import { listPartitions, samePartitions, type TopicPartitions } from "../model/PartitionSets.ts"
+import type { Trigger } from "../model/Rebalances.ts"
 import type { TopicView } from "../state/ConsumerEnvironment.ts"
 import type { ShareGroup } from "./ShareGroup.ts"
 import type { ShareTable } from "./ShareTable.ts"
@@ -36,8 +37,13 @@ const topicIdsOf = (table: ShareTable, member: Subscriber): ReadonlySet<string> 
 const byTopic = (list: ReadonlyArray<TopicPartitions> = []): Partitions =>
   new Map(list.map(({ topicId, partitions }) => [topicId, partitions]))
 
-/** Bumps the group epoch if the members, their subscriptions or their topics have changed. */
-export const refreshEpoch = (table: ShareTable, builder: GroupDecisionBuilder, group: ShareGroup): void => {
+/** Bumps the group epoch if the members, their subscriptions or their topics have changed, and then reports `trigger`. */
+export const refreshEpoch = (
+  table: ShareTable,
+  builder: GroupDecisionBuilder,
+  group: ShareGroup,
+  trigger?: Trigger
+): void => {
   const metadataHash = hashOfTexts([
     ...group.silent,
     ...Array.from(group.members, ([memberId, member]) => JSON.stringify([memberId, member.subscribedTopicNames])),
@@ -47,6 +53,7 @@ export const refreshEpoch = (table: ShareTable, builder: GroupDecisionBuilder, g
   const lacksTarget =
     group.epoch === group.targetEpoch && [...group.members.keys()].some((id) => !group.targets.has(id))
   if (metadataHash === group.metadata?.metadataHash && !lacksTarget) return
+  if (trigger !== undefined) table.triggered(group, trigger)
   table.write(builder, { _tag: "ShareEpoch", groupId: group.groupId, value: { epoch: group.epoch + 1, metadataHash } })
 }
 
@@ -63,10 +70,14 @@ export const refreshSilence = (
   const { heardAt, silent } = group
   const limitMs = Math.max(SILENCE_MS_MIN, 2 * table.environment.shareSettingsOf(group.groupId).heartbeatIntervalMs)
   const hasReturned = silent.delete(sender)
+  if (hasReturned) table.triggered(group, { kind: "returned", member: group.members.get(sender) })
   const before = silent.size
-  for (const memberId of group.members.keys()) {
+  for (const [memberId, member] of group.members) {
     if (memberId === sender || !heardAt.has(memberId)) heardAt.set(memberId, builder.now.timerMs)
-    else if (builder.now.timerMs - heardAt.get(memberId)! > limitMs) silent.add(memberId)
+    else if (builder.now.timerMs - heardAt.get(memberId)! > limitMs && !silent.has(memberId)) {
+      silent.add(memberId)
+      table.triggered(group, { kind: "silent", member })
+    }
   }
   if (hasReturned || silent.size > before) refreshEpoch(table, builder, group)
 }
@@ -146,7 +157,9 @@ export const expireSessions = (table: ShareTable, builder: GroupDecisionBuilder)
     event !== undefined;
     event = deadlines.popExpired(builder.now.timerMs)
   ) {
-    changed.add(table.groups.get(event.groupId)!)
+    const group = table.groups.get(event.groupId)!
+    changed.add(group)
+    table.triggered(group, { kind: "session-expired", member: group.members.get(event.memberId) })
     removeMember(table, builder, event.groupId, event.memberId)
   }
   for (const group of changed) refreshEpoch(table, builder, group)

@@ -11,6 +11,8 @@ import { asRetriable, type Room } from "../../memory/MemoryAccount.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { emptyGroupBytes, ORDINARY_MEMBER_BYTES, SHARE_GROUP_ID_LENGTH_MAX } from "../model/GroupConfig.ts"
+import type { GroupObserver } from "../model/GroupObserver.ts"
+import type { Trigger } from "../model/Rebalances.ts"
 import type { Problem } from "../model/ShareCommands.ts"
 import type { ShareRecord } from "../model/ShareRecord.ts"
 import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
@@ -33,14 +35,16 @@ export class ShareTable {
   readonly #journal: Journal
   readonly #isOtherGroup: (groupId: string) => boolean
   readonly #room: Room
+  readonly #observer: GroupObserver
   #partitionBytes = 0
 
   constructor(
     environment: ConsumerEnvironment,
     journal: Journal,
     isOtherGroup: (groupId: string) => boolean,
-    room: Room
+    { room, observer }: { readonly room: Room; readonly observer: GroupObserver }
   ) {
+    this.#observer = observer
     this.#room = room
     this.environment = environment
     this.#journal = journal
@@ -50,6 +54,11 @@ export class ShareTable {
   /** The estimated heap of all delivery states. */
   get partitionBytes(): number {
     return this.#partitionBytes
+  }
+
+  /** Reports a reason for the group's next epoch. */
+  triggered({ groupId, epoch }: ShareGroup, trigger: Trigger): void {
+    this.#observer.triggered(groupId, epoch, trigger)
   }
 
   /** Applies a record, and returns the value that it replaces. */

@@ -1,7 +1,7 @@
 /**
  * The committed offsets of one group: topic → partition → latest commit.
  *
- * The table changes only when records are replayed. Offsets written in a transaction stay pending until the transaction
+ * The offsets change only when records are replayed. Offsets written in a transaction stay pending until the transaction
  * ends. Meanwhile their partitions are *unstable*, and clients that require stable offsets get an error.
  *
  * The last record written wins, not the last transaction to complete. If a non-transactional commit follows a
@@ -9,9 +9,11 @@
  * pending offsets. This matches compaction, which keeps the newest record for each partition, so a coordinator that
  * loads the log later reaches the same state.
  */
+
 import type { Room } from "../../memory/MemoryAccount.ts"
 import { textBytes } from "../../memory/StateKinds.ts"
 import type { CommittedOffset } from "../model/GroupRecord.ts"
+import { type LogStart, lossAfter, type OffsetMove, withLoss } from "../model/UnreadLoss.ts"
 import { firstMove, type MoveLog } from "./Moves.ts"
 import { OffsetMoves } from "./OffsetMoves.ts"
 
@@ -43,16 +45,20 @@ export interface OffsetMemory {
 
 const TOPIC_BYTES = 250
 const OFFSET_BYTES = 110
+const LOSS_BYTES = 100
 /** What an offset takes besides while its transaction is open. */
 const PENDING_BYTES = 300
 /** A commit may always replace an offset's metadata with this many characters. */
 const ORDINARY_METADATA_LENGTH = 128
 
 export const offsetBytes = (offset: CommittedOffset | null | undefined): number =>
-  offset == null ? 0 : OFFSET_BYTES + textBytes(offset.metadata)
+  offset == null ? 0 : OFFSET_BYTES + textBytes(offset.metadata) + (offset.loss ? LOSS_BYTES : 0)
 
 const pendingBytes = (pending: PendingOffset | undefined): number =>
   pending === undefined ? 0 : PENDING_BYTES + offsetBytes(pending.value)
+
+/** Takes a commit that has replaced another one. */
+export type OnRecommit = (topic: string, partition: number, before: CommittedOffset, after: CommittedOffset) => void
 
 export class OffsetTable {
   readonly #topics = new Map<string, Map<number, CommittedOffset>>()
@@ -93,14 +99,25 @@ export class OffsetTable {
     return Math.max(0, offsetBytes(value) - offsetBytes(before))
   }
 
-  set(topic: string, partition: number, value: CommittedOffset | null): void {
+  set(topic: string, partition: number, value: CommittedOffset | null, onRecommit?: OnRecommit): void {
     const at = key(topic, partition)
     const unstable = this.#unstable.get(at)
     if (unstable !== undefined) {
       unstable.countsFrom = ++this.#replayed
       if (value === null) this.#discardPending(at)
     }
-    this.#put(topic, partition, value)
+    this.#put(topic, partition, value, onRecommit)
+  }
+
+  /** Counts the loss of an earlier commit, which the next one stores. Returns the number of records. */
+  countLoss(topic: string, partition: number, move: OffsetMove, log: LogStart): number {
+    const before = this.get(topic, partition)
+    const loss = before && lossAfter(before.loss, move, log)
+    if (before === undefined || loss === undefined) return 0
+    const after = { ...before, loss }
+    this.#topics.get(topic)!.set(partition, after)
+    this.#memory.bytes += offsetBytes(after) - offsetBytes(before)
+    return loss.records - (before.loss?.records ?? 0)
   }
 
   /** Returns the changes of a committed offset. A commit that repeats the offset is none. */
@@ -122,10 +139,13 @@ export class OffsetTable {
     }
   }
 
-  #put(topic: string, partition: number, value: CommittedOffset | null): void {
+  #put(topic: string, partition: number, written: CommittedOffset | null, onRecommit?: OnRecommit): void {
     const partitions = this.#topics.get(topic)
     const before = partitions?.get(partition)
+    // The total may have grown since the commit was planned.
+    const value = before && written ? withLoss(before, written, undefined) : written
     if (before !== undefined) this.#noteMove(topic, partition, before, value)
+    if (before && value) onRecommit?.(topic, partition, before, value)
     this.#memory.bytes -= offsetBytes(before) + this.#topics.size * TOPIC_BYTES
     if (value !== null) {
       if (partitions === undefined) this.#topics.set(topic, new Map([[partition, value]]))
@@ -158,7 +178,7 @@ export class OffsetTable {
   }
 
   /** Applies or discards a transaction's pending offsets when its marker is replayed. */
-  endTransaction(producerId: number, committed: boolean): void {
+  endTransaction(producerId: number, committed: boolean, onRecommit?: OnRecommit): void {
     const pending = this.#open.get(producerId)
     if (pending === undefined) return
     this.#open.delete(producerId)
@@ -168,7 +188,7 @@ export class OffsetTable {
       if (--unstable.writers === 0) this.#unstable.delete(at)
       if (!committed || order < unstable.countsFrom) continue
       unstable.countsFrom = order
-      this.#put(unstable.topic, unstable.partition, value)
+      this.#put(unstable.topic, unstable.partition, value, onRecommit)
     }
   }
 

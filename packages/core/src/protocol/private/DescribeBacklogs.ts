@@ -23,7 +23,10 @@ export const DescribeBacklogsRequest = message(
       earlierMs: int64("0+"),
       /** Whether to read the log for the next record, if it has transactions. */
       searches: bool("0+")
-    })
+    }),
+    /** Whether the response should have each `earlierStart`, and `throttled`. A node of 0.2.0 ignores both. */
+    includeStarts: bool("0+", { tag: 0 }),
+    includeThrottled: bool("0+", { tag: 1 })
   }
 )
 export type DescribeBacklogsRequest = TypeOf<typeof DescribeBacklogsRequest>
@@ -49,8 +52,15 @@ export const DescribeBacklogsResponse = message(
       stableMs: int64("0+"),
       lastMs: int64("0+"),
       leadsSinceMs: int64("0+"),
-      endFetchedMs: int64("0+")
-    })
+      endFetchedMs: int64("0+"),
+      /** A start that the log had at `earlierMs`, and how long ago it moved there. */
+      earlierStart: int64("0+", { tag: 0, ...NONE }),
+      earlierStartAgeMs: int64("0+", { tag: 1 }),
+      hasTransactions: bool("0+", { tag: 2 })
+    }),
+    /** The clients whose fetches this node has recently throttled, and whether those are all. */
+    throttled: array("0+", { clientId: string("0+"), clientHost: string("0+"), quota: string("0+") }, { tag: 0 }),
+    listsAllThrottled: bool("0+", { tag: 1 })
   }
 )
 export type DescribeBacklogsResponse = TypeOf<typeof DescribeBacklogsResponse>

@@ -13,7 +13,9 @@ export const DescribeGroupStatesRequest = message(
   {
     groupId: string("0+", { nullable: true, default: null }),
     /** Only with a `groupId`. A node of 0.2.0 ignores them. */
-    moreGroupIds: array("0+", "string", { tag: 0 })
+    moreGroupIds: array("0+", "string", { tag: 0 }),
+    /** Whether the response should have the `rebalances` and `throttled` of the group of `groupId`. */
+    includeMembers: bool("0+", { tag: 1 })
   }
 )
 export type DescribeGroupStatesRequest = TypeOf<typeof DescribeGroupStatesRequest>
@@ -46,7 +48,16 @@ export const DescribeGroupStatesResponse = message(
       { tag: 0 }
     ),
     /** Those of `moreGroupIds` that the response covers. The client asks again for the others. */
-    moreGroups: array("0+", { groupId: string("0+"), errorCode: int16("0+") }, { tag: 1 })
+    moreGroups: array("0+", { groupId: string("0+"), errorCode: int16("0+") }, { tag: 1 }),
+    /** The last rebalances, the newest first. */
+    rebalances: array(
+      "0+",
+      { epoch: int32("0+"), ageMs: int64("0+"), trigger: string("0+"), cause: string("0+") },
+      { tag: 2 }
+    ),
+    /** The members that a quota throttles, and whether every node has said that there are no others. */
+    throttled: array("0+", { memberId: string("0+"), quota: string("0+") }, { tag: 3 }),
+    listsAllThrottled: bool("0+", { tag: 4 })
   }
 )
 export type DescribeGroupStatesResponse = TypeOf<typeof DescribeGroupStatesResponse>

@@ -21,16 +21,26 @@ export const OffsetCommitKey = message(
 )
 export type OffsetCommitKey = TypeOf<typeof OffsetCommitKey>
 
-export const OffsetCommitValue = message(
-  "OffsetCommitValue",
+const VALUE_FIELDS = {
+  offset: int64("0+"),
+  leaderEpoch: int32("3+", { default: -1, ignorable: true }),
+  metadata: string("0+"),
+  commitTimestamp: int64("0+"),
+  expireTimestamp: int64("1", { default: -1, ignorable: true }),
+  topicId: uuid("4+", { tag: 0, ignorable: true })
+}
+
+export const OffsetCommitValue = message("OffsetCommitValue", { versions: "0-4", flexible: "4+" }, VALUE_FIELDS)
+export type OffsetCommitValue = TypeOf<typeof OffsetCommitValue>
+
+/** The value with our own tagged fields, for the records that were deleted unread. Other readers skip them. */
+export const OffsetCommitValueWithLoss = message(
+  "OffsetCommitValueWithLoss",
   { versions: "0-4", flexible: "4+" },
   {
-    offset: int64("0+"),
-    leaderEpoch: int32("3+", { default: -1, ignorable: true }),
-    metadata: string("0+"),
-    commitTimestamp: int64("0+"),
-    expireTimestamp: int64("1", { default: -1, ignorable: true }),
-    topicId: uuid("4+", { tag: 0, ignorable: true })
+    ...VALUE_FIELDS,
+    lostRecords: int64("4+", { tag: 30_000, ignorable: true }),
+    lostEndOffset: int64("4+", { tag: 30_001, ignorable: true }),
+    lostAtMs: int64("4+", { tag: 30_002, ignorable: true })
   }
 )
-export type OffsetCommitValue = TypeOf<typeof OffsetCommitValue>

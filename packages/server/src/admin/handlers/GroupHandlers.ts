@@ -2,6 +2,7 @@
 
 import { coordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { membershipOf } from "@chronik-effect/client/admin/GroupMembers.ts"
 import { lagsOf } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { statesOfGroups, withStates } from "@chronik-effect/client/admin/GroupStates.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -94,7 +95,7 @@ const shareTotals = (kafka: InternalClient, sources: Sources, group: string, top
 type Position = LagPosition & { readonly deliveries?: Deliveries; readonly diagnosis?: Diagnosis }
 
 const positionView = (
-  { topic, partition, committed, end, lag, lagMax, lagMs, deleted, deliveries, diagnosis }: Position,
+  { topic, partition, committed, end, lag, lagMax, lagMs, deleted, passed, deliveries, diagnosis }: Position,
   members: ReadonlyArray<GroupAdmin.GroupMember>
 ) => ({
   topic,
@@ -106,6 +107,7 @@ const positionView = (
   lagMs,
   ...(diagnosis && { diagnosis }),
   ...(deleted ? { deleted } : {}),
+  ...(passed && { passed }),
   member: members.at(-1)?.memberId ?? null,
   ...(deliveries && { members: members.map(({ memberId }) => memberId), deliveries })
 })
@@ -116,7 +118,7 @@ const details = Effect.fnUntraced(function* (client: KafkaClient, sources: Sourc
     group.type === "share"
       ? yield* progressOfShares(client, sources, groupId)
       : yield* lagsOf(yield* Effect.orDie(sources.unrestricted(Effect.succeed)), group, visibleTo(sources))
-  const { positions: diagnosed, rejectedMembers } = yield* withStates(client, group, progress.positions)
+  const { positions: diagnosed, rejectedMembers, toldMembers } = yield* withStates(client, group, progress.positions)
   const positions = yield* withLagTimes(client, groupId, diagnosed, times, LAG_LIMITS)
   const membersAt = GroupAdmin.membersOf(group)
   const total = totalLag({ ...progress, positions })
@@ -125,12 +127,7 @@ const details = Effect.fnUntraced(function* (client: KafkaClient, sources: Sourc
     type: group.type,
     state: group.state,
     assignor: group.assignor,
-    members: group.members.map(({ memberId, clientId, clientHost, assignment }) => ({
-      member: memberId,
-      clientId,
-      host: clientHost.replace(/^\//, ""),
-      partitions: assignment.length
-    })),
+    ...(yield* membershipOf(client, group, { ...progress, positions, toldMembers })),
     ...(rejectedMembers && { rejectedMembers }),
     positions: positions.map((position) => positionView(position, membersAt(position))),
     ...total,

@@ -55,7 +55,7 @@ function stateMetrics(page: MetricPage, { pairs, causesByCode }: GroupReport): v
 }
 
 export function reportMetrics(page: MetricPage, report: GroupReport): void {
-  const { groupStates, lags, partial, losing } = report
+  const { groupStates, lags, partial, losing, overtaken } = report
   deliveryMetrics(page, report)
   page.labelled(
     "chronik_groups",
@@ -85,6 +85,12 @@ export function reportMetrics(page: MetricPage, report: GroupReport): void {
     "gauge",
     `Offsets between a consumer group's commit and the start of the log, which were deleted unread, by group and topic. Absent if 0. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
     losing.named.map(({ group, topic, deleted }) => [{ group, topic }, deleted] as const)
+  )
+  page.labelled(
+    "chronik_group_lost_records_total",
+    "counter",
+    `Offsets that were deleted unread, and that a consumer group's commits have passed since, by group and topic. Absent if 0. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
+    overtaken.named.map(({ group, topic, passed }) => [{ group, topic }, passed] as const)
   )
   stateMetrics(page, report)
 }

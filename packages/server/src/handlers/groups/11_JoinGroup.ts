@@ -3,7 +3,7 @@
  *
  * Versions: v1 rebalance timeout (v0 uses the session timeout); v2 throttle time; v4 MEMBER_ID_REQUIRED (KIP-394); v5
  * group instance id (KIP-345); v6 flexible; v7 protocol type in the response, and a nullable protocol name (KIP-559);
- * v8 reason (KIP-800), which is not stored; v9 the leader may be told to skip the assignment (KIP-814).
+ * v8 reason (KIP-800); v9 the leader may be told to skip the assignment (KIP-814).
  */
 
 import type { JoinCommand } from "@chronik-effect/core/group/model/Commands.ts"
@@ -59,5 +59,6 @@ const commandOf = (
   requireKnownMemberId: apiVersion >= MEMBER_ID_REQUIRED_FROM,
   supportsSkippingAssignment: apiVersion >= SKIP_ASSIGNMENT_FROM,
   uuid,
-  kafkaUuid
+  kafkaUuid,
+  reason: request.reason
 })

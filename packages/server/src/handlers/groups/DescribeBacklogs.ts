@@ -1,4 +1,5 @@
 /** DescribeBacklogs (private): tells a group's coordinator what lies beyond its offsets in the logs that this node leads. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   DescribeBacklogsApi,
@@ -8,13 +9,14 @@ import {
 import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Effect } from "effect"
 import { type BacklogQuery, backlogIn, searchBacklogs } from "../../progress/Backlogs.ts"
+import { ClientQuotas } from "../../quota/ClientQuotas.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import type { Handler } from "../request/Handler.ts"
 
 type Row = Partial<DescribeBacklogsResponse["backlogs"][number]>
 
 export const make = Effect.gen(function* () {
-  const partitions = yield* Partitions
+  const [partitions, quotas] = [yield* Partitions, yield* ClientQuotas]
   const handle = Effect.fnUntraced(function* (request: DescribeBacklogsRequest) {
     const nowMs = yield* Clock.currentTimeMillis
     const aheadMs = nowMs - request.nowMs
@@ -47,10 +49,17 @@ export const make = Effect.gen(function* () {
         endFetchedMs: told(fetches.atEndMs)
       }
     }
+    const startOf = ({ topic, partition, earlierMs }: BacklogQuery): Row => {
+      const log = partitions.serving(topic, partition)
+      if (typeof log === "number" || !request.includeStarts) return {}
+      const { start, sinceMs } = log.earlierStart(earlierMs)
+      const hasTransactions = !log.store.producers.transactions.isEmpty
+      return { earlierStart: start, earlierStartAgeMs: Math.floor(nowMs - sinceMs), hasTransactions }
+    }
     yield* searchBacklogs(served())
     const backlogs: Array<Row> = []
-    yield* forEachInSlices(queries, (query) => backlogs.push(rowOf(query)))
-    return { backlogs }
+    yield* forEachInSlices(queries, (query) => backlogs.push({ ...rowOf(query), ...startOf(query) }))
+    return request.includeThrottled ? { backlogs, ...quotas.throttled() } : { backlogs }
   })
   return { api: DescribeBacklogsApi, handle } satisfies Handler<DescribeBacklogsRequest, DescribeBacklogsResponse>
 })

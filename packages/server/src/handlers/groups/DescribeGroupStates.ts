@@ -16,6 +16,7 @@ import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { makeGroupReport } from "../../progress/GroupReport.ts"
 import { type GroupSurvey, makeGroupSurvey } from "../../progress/GroupSurvey.ts"
 import { PENDING_MS } from "../../progress/ShareCauses.ts"
+import { type GroupThrottles, makeThrottles } from "../../progress/Throttles.ts"
 import type { Handler } from "../request/Handler.ts"
 
 type Item = DescribeGroupStatesResponse["items"][number]
@@ -24,10 +25,34 @@ type Item = DescribeGroupStatesResponse["items"][number]
 const GROUPS_MAX = 256
 const POSITIONS_MAX = 5_000
 
+const listOf = ({ quotas, isComplete }: GroupThrottles) => ({
+  throttled: Array.from(quotas, ([memberId, quota]) => ({ memberId, quota })),
+  listsAllThrottled: isComplete
+})
+
+/** Adds the quota to each cause whose member is throttled. */
+const withThrottles = Effect.fnUntraced(function* (
+  causes: Iterable<Cause>,
+  throttlesOf: (groupId: string) => Effect.Effect<GroupThrottles>
+) {
+  const marked: Array<Cause> = []
+  const known = new Map<string, GroupThrottles>()
+  for (const cause of causes) {
+    const { reason } = cause
+    yield* pace
+    if ("state" in reason) {
+      const { mark } = known.get(reason.group) ?? known.getOrInsert(reason.group, yield* throttlesOf(reason.group))
+      marked.push({ ...cause, reason: { ...reason, state: mark(reason.topic, reason.partition, reason.state) } })
+    } else marked.push(cause)
+  }
+  return marked
+})
+
 export const make = Effect.gen(function* () {
   const [coordinator, metadata] = [yield* GroupCoordinator, yield* MetadataStore]
   const [survey, reportOf] = [yield* makeGroupSurvey, yield* makeGroupReport]
-  const ofGroups = Effect.fnUntraced(function* (first: string, more: ReadonlyArray<string>) {
+  const throttles = yield* makeThrottles
+  const ofGroups = Effect.fnUntraced(function* (first: string, more: ReadonlyArray<string>, includeMembers: boolean) {
     const standings: Array<GroupStanding> = []
     const covered: Array<{ groupId: string; errorCode: number }> = []
     let size = 0
@@ -41,12 +66,22 @@ export const make = Effect.gen(function* () {
     }
     const rejections = coordinator.rejections(first)
     const surveys: Array<GroupSurvey> = []
-    if (standings.length > 0) yield* survey("exact")(standings, (one) => surveys.push(one))
+    const surveyed = standings.length > 0 ? survey("exact")(standings, (one) => surveys.push(one)) : Effect.void
+    const [, throttlesOf] = yield* Effect.all([surveyed, throttles], { concurrency: 2 })
     const items: Array<Item> = []
-    for (const { groupId, positions } of surveys)
-      yield* forEachInSlices(positions, (one) => items.push({ groupId, topic: one.topic, json: JSON.stringify(one) }))
+    for (const { groupId, positions } of surveys) {
+      const { mark } = yield* throttlesOf(groupId)
+      yield* forEachInSlices(positions, (one) => {
+        const json = JSON.stringify({ ...one, state: mark(one.topic, one.partition, one.state) })
+        items.push({ groupId, topic: one.topic, json })
+      })
+    }
+    const members = includeMembers && {
+      rebalances: coordinator.rebalances(first),
+      ...listOf(yield* throttlesOf(first))
+    }
     const isPartial = surveys.some(({ topics }) => topics === undefined)
-    return { errorCode: covered[0]!.errorCode, items, isPartial, rejections, moreGroups: covered.slice(1) }
+    return { errorCode: covered[0]!.errorCode, items, isPartial, rejections, moreGroups: covered.slice(1), ...members }
   })
   /** Only a second look tells a dead letter that cannot be written from one that is on its way. */
   const pendingLetters = Effect.fnUntraced(function* (groupIds: ReadonlySet<string>) {
@@ -60,8 +95,12 @@ export const make = Effect.gen(function* () {
     return found.filter(({ reason }) => reason._tag === "dead-letters-pending")
   })
   const ofAll = Effect.gen(function* () {
-    const { causes, causesByCode, mayHavePendingLetters, unsurveyed, isPartial } = yield* reportOf("full")
-    const first = new Set([...causesByCode.values(), causes].flatMap(({ items }) => items))
+    const [report, throttlesOf] = yield* Effect.all([reportOf("full"), throttles], { concurrency: 2 })
+    const { causes, causesByCode, mayHavePendingLetters, unsurveyed, isPartial } = report
+    const first = yield* withThrottles(
+      new Set([...causesByCode.values(), causes].flatMap(({ items }) => items)),
+      throttlesOf
+    )
     const items: Array<Item> = []
     const send = (cause: Cause): unknown =>
       items.push({ groupId: cause.reason.group, topic: cause.reason.topic, json: JSON.stringify(cause) })
@@ -78,6 +117,7 @@ export const make = Effect.gen(function* () {
   })
   return {
     api: DescribeGroupStatesApi,
-    handle: ({ groupId, moreGroupIds }) => (groupId === null ? ofAll : ofGroups(groupId, moreGroupIds))
+    handle: ({ groupId, moreGroupIds, includeMembers }) =>
+      groupId === null ? ofAll : ofGroups(groupId, moreGroupIds, includeMembers)
   } satisfies Handler<DescribeGroupStatesRequest, DescribeGroupStatesResponse>
 })
