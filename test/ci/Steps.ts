@@ -180,6 +180,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     step(`zoo-${site}`, `node --no-warnings test/zoo/zoo.ts ${site}`, "java", "kcat", "promtool")
   ),
   step("situations", "node --no-warnings test/situations/situations.ts", "java", "pytest"),
+  step("latency", "node --no-warnings test/latency/latency.ts", "kcat"),
   step("drills", "npm run drill -- --rounds 20", "seaweedfs"),
   step("drills-minio", "npm run drill -- --rounds 5 --store minio", "minio"),
   step("drills-versioned", "npm run drill -- --rounds 5 --versioning", "seaweedfs"),
