@@ -131,7 +131,7 @@ describe.each([1, 3] as const)("on %d small nodes", { timeout: TIMEOUT_MS }, (co
     }
   )
 
-  it("all kinds fill one account together", async () => {
+  it("all kinds fill one account together", { tags: count === 1 ? [] : ["full"] }, async () => {
     await using nodes = await start(count)
     const rows = Object.keys(KINDS).map((kind) => ROWS.find((row) => row.kind === kind)!)
     await Promise.all(rows.map(({ label, bug, sample }) => repeat(nodes, label, bug, { end: Math.min(sample, 300) })))
