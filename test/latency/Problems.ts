@@ -54,7 +54,7 @@ const freeze = (scene: Scene, node: number): Promise<void> =>
   })
 
 const awaitAllReplicas = ({ admin }: Scene): Promise<unknown> =>
-  admin.alterConfigs({ resource: "topic", name: TOPIC, set: { "min.insync.replicas": "3" } })
+  admin.alterConfigs({ kind: "topic", name: TOPIC, set: { "min.insync.replicas": "3" } })
 
 const slowDisk = async (scene: Scene, node: number): Promise<void> => {
   await awaitAllReplicas(scene)
