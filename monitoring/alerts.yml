@@ -155,7 +155,7 @@ groups:
         labels: { severity: warning, code: group-blocked }
         annotations:
           summary: "{{ $labels.group }} is blocked in {{ $labels.topic }} by a transaction that has been open for {{ $value | humanizeDuration }}"
-          description: Let the producer finish, restart it with the same transactional ID, or wait for the timeout. If the transaction outlasts its timeout, run "chronik-effect transaction find-hanging". "chronik-effect group describe" names the transaction.
+          description: Let the producer finish, restart it with the same transactional ID, or wait for the timeout. If the producer has crashed, end the transaction now with "chronik-effect transaction abort ID". If the transaction outlasts its timeout, run "chronik-effect transaction find-hanging". "chronik-effect group describe" names the transaction.
       - alert: ChronikGroupStuck
         expr: >-
           chronik_group_condition_seconds{code="group-rebalancing"} >=

@@ -259,16 +259,17 @@ describe("the admin API", () => {
     })
   }
 
-  for (const kind of ["cluster", "topic", "group", "subject"] as const) {
+  for (const kind of ["cluster", "topic", "group", "subject", "transactionalId"] as const) {
+    const resource = kind === "transactionalId" ? "transaction" : kind
     // These rows stop before the queue's own checks, or describe a dry run or another kind of resource.
     const isComparable = ({ tag, needs }: (typeof ADMIN_ROWS)[number]) =>
-      OFFERED[kind].includes(tag) && needs.join().includes(kind) && needs.join() !== "DESCRIBE group"
+      OFFERED[kind].includes(tag) && needs.join().includes(resource) && needs.join() !== "DESCRIBE group"
     it(`offers exactly the allowed calls on a ${kind}`, async () => {
       for (const { tag, needs } of ADMIN_ROWS.filter(isComparable)) {
         // The user chooses the topics of a reset later.
         const { basic, single } = trialsOf(tag === "ResetGroup" ? needs.slice(0, 1) : needs)
         await runTrials({ given: [] }, kind === "subject" ? [...basic, ...single] : basic, async (f, { lacks }) => {
-          const { body: text } = await node.adminAs("guest").send("POST /api/AllowedCalls", { kind, name: f[kind] })
+          const { body: text } = await node.adminAs("guest").send("POST /api/AllowedCalls", { kind, name: f[resource] })
           return { text, actual: text.includes(`"${tag}"`) ? tag : "none", expected: lacks ? "none" : tag }
         })
       }

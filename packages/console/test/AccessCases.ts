@@ -98,7 +98,7 @@ async function showsTransactions(session: Session): Promise<void> {
   const page = await session.open("transactions")
   await page.getByLabel("Minimum idle time").selectOption("0")
   // The job queue of an earlier case has transactional ids too.
-  const cells = 'section tr:not(:has(a[href*="queue."])) td:not(.number)'
+  const cells = 'section tbody tr:not(:has(a[href*="queue."])) td:not(.number, .actions)'
   await session.expectTexts(cells, [MARKUP, "Ongoing ", "lost", "Empty hanging"])
   await page.getByRole("button", { name: "Abort the transaction at offset 1 of booked-0" }).click()
   await submit(session)

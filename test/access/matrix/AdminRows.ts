@@ -114,7 +114,14 @@ const CALL_ROWS: ReadonlyArray<AdminRow> = [
 
   rows("Transactions", ["DESCRIBE transaction"], ["producer"], undefined, { lists: (f) => f.transaction }),
   rows("Transaction", ["DESCRIBE transaction"], ["producer"], (f) => ({ transactionalId: f.transaction })),
-  rows("HangingTransactions", []),
+  rows(["HangingTransactions", "CheckTransactions"], []),
+  rows(
+    "TerminateTransaction",
+    ["WRITE transaction"],
+    TRANSACTION,
+    (f) => ({ transactionalId: f.transaction }),
+    changes
+  ),
   // The user cannot see the transactional id, which must not make the transaction look like a hanging one.
   rows(
     "AbortTransaction",

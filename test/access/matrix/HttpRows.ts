@@ -120,6 +120,7 @@ export const REGISTRY_ROWS: ReadonlyArray<RegistryRow> = [
 /** These admin calls change nothing, so they also accept GET. */
 export const ADMIN_READS: ReadonlyArray<string> = `
   Status Cluster Topics Topic Configs Groups Group Quorum Transactions Transaction HangingTransactions Users Acls
+  CheckTransactions
   TestAcl DelegationTokens Quotas DiskUsage Features Producers Records SchemaRegistry Subjects Subject SchemaVersion
   SchemaById Traces FollowTraces ClusterTraces FollowClusterTraces RecordRanges ScanRecords RecordWay TraceWays
   InFlight ReplicaWrites Events Fibers Metrics Throughput AllowedCalls DevNodes Jobs`.match(/\w+/g)!
@@ -127,6 +128,7 @@ export const ADMIN_READS: ReadonlyArray<string> = `
 export const ADMIN_POSTS: ReadonlyArray<string> = `
   CreateTopic DeleteTopic AddPartitions AlterConfigs ResetGroup DeleteGroup Reassign ElectPreferred ForgetNode AddNode
   RemoveNode TransferLeadership SpreadReplicas SetReplicationFactor AbortTransaction SetPassword DeleteUser CreateAcls
+  TerminateTransaction
   DeleteAcls CreateDelegationToken RenewDelegationToken ExpireDelegationToken AlterQuotas DeleteOffsets ResetPartition
   UpdateFeature Produce ProduceWithSchema DeleteRecords CheckSchema RegisterSchema DeleteSubject DeleteSchemaVersion
   SetCompatibility DevOrder Redrive Discard SyncArchive FinishUpgrade Plan ApplyPlan CheckTopic AcceptClock

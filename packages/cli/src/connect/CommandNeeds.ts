@@ -74,7 +74,10 @@ const RULES: Readonly<Record<string, Rule>> = {
   "group redrive": withFirst("Redrive", "group"),
   "group discard": withFirst("Discard", "group"),
   "transaction describe": withFirst("Transaction", "transactionalId"),
-  "transaction abort": withFirst("AbortTransaction", "topic"),
+  "transaction abort": (parsed) =>
+    (parsed.arguments.length === 1
+      ? withFirst("TerminateTransaction", "transactionalId")
+      : withFirst("AbortTransaction", "topic"))(parsed),
   "cluster add-node": call("AddNode"),
   "cluster remove-node": call("RemoveNode"),
   "cluster transfer-leadership": call("TransferLeadership"),

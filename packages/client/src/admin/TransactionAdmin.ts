@@ -21,8 +21,10 @@ import { onCluster, onTopic, onTransaction } from "@chronik-effect/core/security
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Effect } from "effect"
 import { brokerError, type ClientError, errorIn } from "../connection/ClientError.ts"
+import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { atEveryLeader, type LeaderCall, type Place } from "../connection/Leaders.ts"
+import { atEveryLeader, atLeaders, isError, type LeaderCall, type Place } from "../connection/Leaders.ts"
+import { resultOf } from "../connection/Send.ts"
 import { byPartition } from "./ClusterAdmin.ts"
 import { unlessMoved } from "./Coordinators.ts"
 
@@ -60,16 +62,24 @@ export const listTransactions = (
     }
   )
 
+const describedIn = ({ transactionStates: [found] }: DescribeTransactionsResponse, transactionalId: string) =>
+  errorIn(found, `Describing transaction ${transactionalId}`, [onTransaction("DESCRIBE", transactionalId)]) ?? found!
+
 export const describeTransaction = (
   client: KafkaClient,
   transactionalId: string
 ): Effect.Effect<DescribedTransaction, ClientError> =>
-  client.send(
-    DescribeTransactionsApi,
-    { transactionalIds: [transactionalId] },
-    ({ transactionStates: [found] }) =>
-      errorIn(found, `Describing transaction ${transactionalId}`, [onTransaction("DESCRIBE", transactionalId)]) ??
-      found!
+  client.send(DescribeTransactionsApi, { transactionalIds: [transactionalId] }, (response) =>
+    describedIn(response, transactionalId)
+  )
+
+/** Asks once, on a connection to the id's coordinator. */
+export const describeTransactionAt = (
+  connection: Connection,
+  transactionalId: string
+): Effect.Effect<DescribedTransaction, ClientError> =>
+  Effect.flatMap(connection.request(DescribeTransactionsApi, { transactionalIds: [transactionalId] }), (response) =>
+    resultOf(describedIn(response, transactionalId))
   )
 
 type Producers = ReadonlyArray<OpenTransaction["producer"]>
@@ -81,13 +91,13 @@ const producersAt: LeaderCall<Producers> = (connection, led) => {
     ([name, places]) => ({ name, partitionIndexes: places.map(({ partition }) => partition) })
   )
   return Effect.map(connection.request(DescribeProducersApi, { topics }), (response) => {
-    const resultOf = byPartition(
+    const producersOf = byPartition(
       response.topics.flatMap(({ name: topic, partitions }) =>
         partitions.map((one) => ({ ...one, topic, partition: one.partitionIndex }))
       )
     )
     return led.map(({ topic, partition }) => {
-      const found = resultOf({ topic, partition })
+      const found = producersOf({ topic, partition })
       const what = `Describing the producers of ${topic}-${partition}`
       return errorIn(found, what, [onTopic("READ", topic)]) ?? found!.activeProducers
     })
@@ -103,15 +113,14 @@ export const describeProducers = (
     ? Effect.succeed([])
     : atEveryLeader(client, places, { call: producersAt, partitionsMax: PARTITIONS_PER_REQUEST })
 
+const openIn = ({ topic, partition }: Place, producers: Producers): ReadonlyArray<OpenTransaction> =>
+  producers.flatMap((producer) => (producer.currentTxnStartOffset < 0 ? [] : { topic, partition, producer }))
+
 export const openTransactions = (
   client: KafkaClient,
   places: ReadonlyArray<Place>
 ): Effect.Effect<ReadonlyArray<OpenTransaction>, ClientError> =>
-  Effect.map(describeProducers(client, places), (all) =>
-    places.flatMap(({ topic, partition }, at) =>
-      all[at]!.flatMap((producer) => (producer.currentTxnStartOffset < 0 ? [] : { topic, partition, producer }))
-    )
-  )
+  Effect.map(describeProducers(client, places), (all) => places.flatMap((place, at) => openIn(place, all[at]!)))
 
 /**
  * Returns the transactions in `open` that no coordinator will complete, because the coordinator does not know the
@@ -133,6 +142,15 @@ export const hangingAmong = Effect.fnUntraced(function* (client: KafkaClient, op
   })
 })
 
+type Includes = (topic: string) => boolean
+
+const allPlaces = (client: KafkaClient, includes: Includes): Effect.Effect<ReadonlyArray<Place>, ClientError> =>
+  Effect.map(client.metadata(null), ({ topics }) =>
+    topics.flatMap(({ name, partitions }) =>
+      includes(name!) ? partitions.map(({ partitionIndex }) => ({ topic: name!, partition: partitionIndex })) : []
+    )
+  )
+
 /**
  * Returns the hanging transactions in all partitions. It checks only producers that have not written to the partition
  * for `olderThanMs`.
@@ -140,13 +158,33 @@ export const hangingAmong = Effect.fnUntraced(function* (client: KafkaClient, op
 export const findHanging = Effect.fnUntraced(function* (
   client: KafkaClient,
   olderThanMs: number,
-  includes: (topic: string) => boolean = () => true
+  includes: Includes = () => true
 ) {
   const beforeMs = (yield* Clock.currentTimeMillis) - olderThanMs
-  const places = (yield* client.metadata(null)).topics.flatMap(({ name, partitions }) =>
-    includes(name!) ? partitions.map(({ partitionIndex }) => ({ topic: name!, partition: partitionIndex })) : []
-  )
-  const old = (yield* openTransactions(client, places)).filter(({ producer }) => producer.lastTimestamp <= beforeMs)
+  return yield* hangingSince(client, yield* openTransactions(client, yield* allPlaces(client, includes)), beforeMs)
+})
+
+/** Like `findHanging`, but it asks each partition once, and returns those without an answer as `unchecked`. */
+export const findHangingWhereAvailable = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  olderThanMs: number,
+  includes: Includes
+) {
+  const beforeMs = (yield* Clock.currentTimeMillis) - olderThanMs
+  const places = yield* allPlaces(client, includes)
+  const options = { call: producersAt, partitionsMax: PARTITIONS_PER_REQUEST, timeoutMs: client.timeoutMs / 2 }
+  const results = places.length === 0 ? [] : yield* atLeaders(client, places, options)
+  const open = results.flatMap((result, at) => (isError(result) ? [] : openIn(places[at]!, result)))
+  const unchecked = places.filter((_, at) => isError(results[at]))
+  return { hanging: yield* hangingSince(client, open, beforeMs), unchecked }
+})
+
+const hangingSince = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  open: ReadonlyArray<OpenTransaction>,
+  beforeMs: number
+) {
+  const old = open.filter(({ producer }) => producer.lastTimestamp <= beforeMs)
   const hanging = yield* hangingAmong(client, old)
   // A transaction may have ended before its coordinator was asked.
   const nameOf = ({ topic, partition, producer }: OpenTransaction): string =>

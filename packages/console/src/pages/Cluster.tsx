@@ -2,8 +2,10 @@
 
 import { type May, useAllowed } from "../api/Allowed.ts"
 import type { Success } from "../api/Calls.ts"
+import { useOldData } from "../api/Freshness.ts"
 import { useCall, useCallIf, useItems } from "../api/Hooks.ts"
 import { bytes, count, formatTime, plural } from "../model/Format.ts"
+import { lacksController, type NodeState, nodeStateOf } from "../model/NodeStates.ts"
 import { hrefOf } from "../model/Route.ts"
 import { Archive } from "../parts/Archive.tsx"
 import { Conditions } from "../parts/Conditions.tsx"
@@ -20,7 +22,8 @@ const EVENTS = 100
 type ClusterView = Success<"Cluster">
 
 /** Summarizes the cluster's health in one line. */
-function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
+function stateOf(view: ClusterView, self: number | undefined): readonly [well: boolean, text: string] {
+  if (lacksController(view, self)) return [false, "This node has no contact with a controller"]
   const { healthy, nodes, partitions, problems = [], trouble, troubleLeftOut } = view
   const leaderless = trouble.filter(({ leader }) => leader === -1).length
   const rejecting = trouble.filter(({ rejectsWrites }) => rejectsWrites).length
@@ -46,16 +49,23 @@ function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
 
 export function ClusterPage() {
   const { value, error } = useCall("Cluster", undefined, POLL_MS)
+  const status = useCall("Status", undefined, POLL_MS).value
   const may = useAllowed("cluster")
+  const isOld = useOldData().some((one) => one === error || one.tag === "Gone")
   if (value === undefined) return <Unloaded title="Cluster" error={error} />
-  const [isHealthy, text] = stateOf(value)
+  const [isHealthy, text] = stateOf(value, status?.node)
+  const isBlind = lacksController(value, status?.node)
   return (
     <>
       <header>
-        <h1 class={isHealthy ? "state well" : "state"}>{text}</h1>
+        <h1 class={isHealthy && !isOld ? "state well" : "state"}>{isOld ? "The cluster's state is unknown" : text}</h1>
+        {isOld && <p class="soft">The last known state: {text}.</p>}
+        {isBlind && (
+          <p class="warn">What this node knows about the other nodes and the partitions may be out of date.</p>
+        )}
         <p class="soft">
           {plural(value.nodes.length, "node")}, {plural(value.topics, "topic")}, {plural(value.partitions, "partition")}
-          ; {value.controller === -1 ? "no controller" : `node ${value.controller} is the controller`}
+          ; {isBlind ? "no controller" : `node ${value.controller} is the controller`}
         </p>
         <p class="soft">
           This status does not cover consumers. <a href={hrefOf("groups")}>See whether they keep up</a>
@@ -64,7 +74,7 @@ export function ClusterPage() {
       <Problem error={error} />
       <Conditions conditions={value.conditions ?? []} />
       {may("Throughput") && <Throughput />}
-      <Nodes view={value} may={may} />
+      <Nodes view={value} status={status} may={may} />
       {value.trouble.length > 0 && <UnhealthyPartitions view={value} />}
       {value.archive?.status && <Archive status={value.archive.status} />}
       {may("Events") && <RecentEvents />}
@@ -75,8 +85,24 @@ export function ClusterPage() {
   )
 }
 
-function Nodes({ view: { nodes }, may }: { readonly view: ClusterView; readonly may: May }) {
-  const status = useCall("Status", undefined, POLL_MS)
+const TONES: Readonly<Record<NodeState, string>> = {
+  up: "good",
+  "up, without a controller": "warn",
+  "not responding": "bad",
+  down: "bad",
+  unknown: "soft"
+}
+
+const StateCell = ({ state }: { readonly state: NodeState }) => <td class={TONES[state]}>{state}</td>
+
+interface NodesProps {
+  readonly view: ClusterView
+  readonly status: Success<"Status"> | undefined
+  readonly may: May
+}
+
+function Nodes({ view, status, may }: NodesProps) {
+  const isBlind = lacksController(view, status?.node)
   const dev = useCallIf(may("DevOrder"), "DevNodes", undefined, POLL_MS)
   const order = useOrder<ClusterView["nodes"][number]>({
     Node: ({ node }) => node,
@@ -94,19 +120,19 @@ function Nodes({ view: { nodes }, may }: { readonly view: ClusterView; readonly 
         numbers={["Leaders", "Replicas", "Disk used", "Free"]}
         order={order}
       >
-        {order.sorted(nodes).map((node) => (
+        {order.sorted(view.nodes).map((node) => (
           <tr key={node.node}>
             <th scope="row">{node.node}</th>
             <td class="code">{`${node.host}:${node.port}`}</td>
-            <td class={node.alive ? "good" : "bad"}>{node.alive ? "up" : "down"}</td>
-            <td class="number">{count(node.leads)}</td>
+            <StateCell state={nodeStateOf(view, status?.node, node)} />
+            <td class="number">{isBlind ? "–" : count(node.leads)}</td>
             <td class="number">{count(node.replicas)}</td>
             <td>{node.rack ?? "–"}</td>
             <DiskCells disk={node.disk} />
             <td class="actions">
               <NodeActions
                 node={node.node}
-                status={status.value}
+                status={status}
                 state={dev.value?.find((one) => one.node === node.node)?.state}
                 onDone={dev.refresh}
               />

@@ -40,10 +40,20 @@ const ACTIONS = [
 /** A dead-letter topic that is created again has other jobs at the same offsets. */
 const keyOf = ({ id, failedAtMs }: DeadJob): string => `${id} ${failedAtMs}`
 
-const Outcome = ({ redriven, failed, failures: [first] }: Success<"Redrive">) => (
-  <p role="status" class={failed > 0 ? "warn" : "soft"}>
-    {plural(redriven, "job")} will run again.
-    {first && ` ${plural(failed, "job")} cannot be retried. Job ${first.id}: ${first.reason}`}
+/** It keeps its line while it is empty, so that the rows below it do not move. */
+function Outcome({ outcome }: { readonly outcome: Success<"Redrive"> | undefined }) {
+  const { redriven, failed = 0, failures: [first] = [] } = outcome ?? {}
+  return (
+    <p role="status" class={failed > 0 ? "outcome warn" : "outcome soft"}>
+      {redriven !== undefined && `${plural(redriven, "job")} will run again.`}
+      {first && ` ${plural(failed, "job")} cannot be retried. Job ${first.id}: ${first.reason}`}
+    </p>
+  )
+}
+
+const CountNote = () => (
+  <p class="note">
+    “Dead letters” above is a running total. This list leaves out the jobs that have been retried, discarded or deleted.
   </p>
 )
 
@@ -92,6 +102,7 @@ export function DeadJobs(props: Props) {
   return (
     <>
       <Heading {...props} ask={ask} />
+      <CountNote />
       {(search !== "" || dead.count > 0) && (
         <Bar>
           <Search label="Search dead jobs" hint="Search keys, values and errors" value={search} onValue={onSearch} />
@@ -102,7 +113,7 @@ export function DeadJobs(props: Props) {
       )}
       {search !== "" && <Searched {...props} />}
       <Problem error={error} />
-      {outcome && <Outcome {...outcome} />}
+      <Outcome outcome={outcome} />
       {dead.jobs.length > 0 && (
         <JobTable
           jobs={dead.jobs}

@@ -2,11 +2,12 @@
 
 import { useState } from "preact/hooks"
 import type { Payload, Success } from "../api/Calls.ts"
-import { useItems } from "../api/Hooks.ts"
+import { useCallIf, useItems } from "../api/Hooks.ts"
 import { count, formatTime, plural } from "../model/Format.ts"
 import { recordHref } from "../model/Route.ts"
 import { ChoiceField, Field } from "../parts/Fields.tsx"
 import { Problem } from "../parts/Notes.tsx"
+import { ALL_ROWS } from "../parts/Order.ts"
 import { type Change, PlanDialog } from "../parts/PlanDialog.tsx"
 import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { withVisibleControls } from "../text/Bytes.ts"
@@ -50,13 +51,17 @@ const optionsOf = (all: string, values: ReadonlyArray<string | number>): Readonl
 
 export function ResetGroup({ view, onClose }: Props) {
   const { group, members, positions } = view
-  const [{ topic, partition }, setScope] = useState({ topic: "", partition: "" })
+  const own = [...new Set(positions.map((one) => one.topic))]
+  // Only a reset that names its topic also covers the partitions in which the group has no offset.
+  const [{ topic, partition }, setScope] = useState({ topic: own.length === 1 ? own[0]! : "", partition: "" })
+  const others = useCallIf(own.length === 0, "Topics", { hideInternal: true, limit: ALL_ROWS })
+  const chosen = useCallIf(topic !== "", "Topic", { topic })
   const [{ kind, detail }, setTarget] = useState<{ kind: Kind; detail: string }>({ kind: "earliest", detail: "" })
   const to = resetTargetOf(kind, detail)
   const scope =
     topic === "" ? {} : { topics: [{ topic, ...(partition !== "" && { partitions: [Number(partition)] }) }] }
-  const topics = positions.map((one) => one.topic)
-  const partitions = positions.filter((one) => one.topic === topic).map((one) => one.partition)
+  const topics = others.value?.topics.map((one) => one.topic) ?? own
+  const partitions = Array.from({ length: chosen.value?.partitions.length ?? 0 }, (_, at) => at)
   const field = { value: detail, onValue: (next: string) => setTarget({ kind, detail: next }) }
   return (
     <PlanDialog
@@ -66,6 +71,7 @@ export function ResetGroup({ view, onClose }: Props) {
       onClose={onClose}
     >
       <StopMembers view={view} />
+      <Problem error={others.error ?? chosen.error} />
       {view.type === "share" && (
         <p class="soft">All records from the new start are delivered again, even those that were accepted.</p>
       )}
@@ -73,13 +79,13 @@ export function ResetGroup({ view, onClose }: Props) {
         <ChoiceField
           label="Topic"
           value={topic}
-          options={optionsOf("All topics", topics)}
+          options={optionsOf(own.length === 0 ? "Choose a topic" : "All topics", topics)}
           onValue={(next) => setScope({ topic: next, partition: "" })}
         />
         <ChoiceField
           label="Partition"
           value={partition}
-          options={optionsOf("All partitions", partitions)}
+          options={optionsOf(topic === "" ? "All with an offset" : "All partitions", partitions)}
           onValue={(next) => setScope({ topic, partition: next })}
         />
         <ChoiceField

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks"
 import { useAllowed } from "../api/Allowed.ts"
 import type { Success } from "../api/Calls.ts"
 import { type CallState, useCall } from "../api/Hooks.ts"
-import { count, formatDuration, formatTime, plural } from "../model/Format.ts"
+import { count, formatDuration, formatTime, lagTime, plural } from "../model/Format.ts"
 import { hrefOf } from "../model/Route.ts"
 import { Bar, Choice, Search } from "../parts/Fields.tsx"
 import { useFiltered, useVisible } from "../parts/Filtered.tsx"
@@ -23,24 +23,41 @@ const IDLE_TIMES = [
   ["0", "Any idle time"]
 ] as const
 
-type Hanging = Success<"HangingTransactions">[number]
+type Hanging = Success<"CheckTransactions">["hanging"][number]
 
-const toneOf = (state: string): string => (state === "Ongoing" ? "good" : state.startsWith("Prepare") ? "warn" : "soft")
+const toneOf = (state: string): string => (state === "Ongoing" ? "" : state.startsWith("Prepare") ? "warn" : "soft")
+
+/** Returns a function for the age of a transaction. It uses the node's clock, because the browser's may differ. */
+function useAge(): (startedAtMs: number | undefined) => string {
+  const nowMs = useCall("Status", undefined, POLL_MS).value?.nowMs
+  return (startedAtMs) =>
+    lagTime(nowMs === undefined || startedAtMs === undefined ? undefined : Math.max(0, nowMs - startedAtMs))
+}
+
+/** A dialog keeps the transaction with which it was opened, even if its producer goes on to the next. */
+interface Open {
+  readonly transactionalId: string
+  readonly startedAtMs: number
+}
+
+function TerminateButton({ open, onClick }: { readonly open: Open; readonly onClick: (open: Open) => void }) {
+  const may = useAllowed("transactionalId", open.transactionalId)
+  const label = `Abort the transaction of ${open.transactionalId}`
+  return may("TerminateTransaction") ? <RowButton text="Abort" label={label} onClick={() => onClick(open)} /> : null
+}
+
+const Terminate = ({ open, onClose }: { readonly open: Open; readonly onClose: () => void }) => (
+  <PlanDialog
+    title={`Abort the transaction of ${open.transactionalId}`}
+    action="Abort"
+    change={{ call: "terminateTransaction", ...open }}
+    onClose={onClose}
+  />
+)
 
 export function TransactionsPage() {
-  const [search, setSearch] = useState("")
-  const [limit, setLimit] = useState(PAGE_SIZE)
   const [idle, setIdle] = useState<string>(IDLE_TIMES[0][0])
-  const order = useOrder<Success<"Transactions">["transactions"][number]>({
-    "Transactional id": ({ transactionalId }) => transactionalId,
-    State: ({ state }) => state,
-    "Producer id": ({ producerId }) => producerId
-  })
-  const { value, error } = useCall("Transactions", { search, limit: order.by ? ALL_ROWS : limit }, POLL_MS)
-  const rows = value === undefined || (order.by && value.leftOut > 0) ? [] : order.sorted(value.transactions)
-  const hanging = useCall("HangingTransactions", { olderThanMs: Number(idle) }, HANGING_POLL_MS)
-  const visible = useVisible("transactions")
-  const hangingProducers = new Set(hanging.value?.map(({ producerId }) => producerId))
+  const check = useCall("CheckTransactions", { olderThanMs: Number(idle) }, HANGING_POLL_MS)
   return (
     <>
       <header>
@@ -50,45 +67,82 @@ export function TransactionsPage() {
         <h2>Hanging transactions</h2>
         <Choice label="Minimum idle time" value={idle} options={IDLE_TIMES} onValue={setIdle} />
       </div>
-      <HangingTable {...hanging} />
-      <section>
-        <h2>Transactional ids</h2>
-        <Bar>
-          <Search label="Search transactional ids" value={search} onValue={setSearch} />
-          {value !== undefined && (
-            <span class="soft">{plural(value.transactions.length + value.leftOut, "id") + visible}</span>
-          )}
-        </Bar>
-        <Problem error={error} />
-        <Findings findings={value?.findings} />
-        {value === undefined && error === undefined && <Waiting />}
-        {value?.transactions.length === 0 && value.findings === undefined && (
-          <Empty>
-            {search === ""
-              ? `No transactional producers${visible || " yet"}.`
-              : `No transactional id${visible} contains “${search}”.`}
-          </Empty>
-        )}
-        {value !== undefined && value.transactions.length > 0 && (
-          <Table columns={Object.keys(order.keys)} order={order} numbers={["Producer id"]}>
-            {rows.slice(0, limit).map(({ transactionalId, state, producerId }) => (
-              <tr key={transactionalId}>
-                <td>
-                  <a data-row class="code" href={hrefOf("transactions", transactionalId)}>
-                    {transactionalId}
-                  </a>
-                </td>
-                <td class={toneOf(state)}>
-                  {state} {hangingProducers.has(producerId) && <span class="tag bad">hanging</span>}
-                </td>
-                <td class="number">{producerId}</td>
-              </tr>
-            ))}
-          </Table>
-        )}
-        <More leftOut={rows.length + (value?.leftOut ?? 0) - limit} onMore={() => setLimit(limit * 5)} />
-      </section>
+      <Problem error={check.error} />
+      <Findings findings={check.value?.findings} />
+      <HangingTable {...check} idleMs={Number(idle)} />
+      <TransactionalIds hangingProducers={new Set(check.value?.hanging.map(({ producerId }) => producerId))} />
     </>
+  )
+}
+
+function TransactionalIds({ hangingProducers }: { readonly hangingProducers: ReadonlySet<number> }) {
+  const [chosen, setChosen] = useState<Open>()
+  const [search, setSearch] = useState("")
+  const [limit, setLimit] = useState(PAGE_SIZE)
+  const order = useOrder<Success<"Transactions">["transactions"][number]>({
+    "Transactional id": ({ transactionalId }) => transactionalId,
+    State: ({ state }) => state,
+    "Producer id": ({ producerId }) => producerId
+  })
+  const asked = { search, limit: order.by ? ALL_ROWS : limit, starts: true }
+  const { value, error, refresh } = useCall("Transactions", asked, POLL_MS)
+  const rows = value === undefined || (order.by && value.leftOut > 0) ? [] : order.sorted(value.transactions)
+  const opened = new Map(value?.starts?.map((open) => [open.transactionalId, open]))
+  const visible = useVisible("transactions")
+  const ageOf = useAge()
+  const close = () => {
+    setChosen(undefined)
+    refresh()
+  }
+  return (
+    <section>
+      <h2>Transactional ids</h2>
+      <Bar>
+        <Search label="Search transactional ids" value={search} onValue={setSearch} />
+        {value !== undefined && (
+          <span class="soft">{plural(value.transactions.length + value.leftOut, "id") + visible}</span>
+        )}
+      </Bar>
+      <Problem error={error} />
+      <Findings findings={value?.findings} />
+      {value === undefined && error === undefined && <Waiting />}
+      {value?.transactions.length === 0 && value.findings === undefined && (
+        <Empty>
+          {search === ""
+            ? `No transactional producers${visible || " yet"}.`
+            : `No transactional id${visible} contains “${search}”.`}
+        </Empty>
+      )}
+      {value !== undefined && value.transactions.length > 0 && (
+        <Table
+          columns={[...Object.keys(order.keys), "Open for", ""]}
+          order={order}
+          numbers={["Producer id", "Open for"]}
+        >
+          {rows.slice(0, limit).map(({ transactionalId, state, producerId }) => (
+            <tr key={transactionalId}>
+              <td>
+                <a data-row class="code" href={hrefOf("transactions", transactionalId)}>
+                  {transactionalId}
+                </a>
+              </td>
+              <td class={toneOf(state)}>
+                {state} {hangingProducers.has(producerId) && <span class="tag bad">hanging</span>}
+              </td>
+              <td class="number">{producerId}</td>
+              <td class="number">{ageOf(opened.get(transactionalId)?.startedAtMs)}</td>
+              <td class="actions">
+                {opened.has(transactionalId) && (
+                  <TerminateButton open={opened.get(transactionalId)!} onClick={setChosen} />
+                )}
+              </td>
+            </tr>
+          ))}
+        </Table>
+      )}
+      <More leftOut={rows.length + (value?.leftOut ?? 0) - limit} onMore={() => setLimit(limit * 5)} />
+      {chosen && <Terminate open={chosen} onClose={close} />}
+    </section>
   )
 }
 
@@ -98,12 +152,27 @@ function AbortButton({ topic, partition, offset, onClick }: Hanging & { readonly
   return may("AbortTransaction") ? <RowButton text="Abort" label={label} onClick={onClick} /> : null
 }
 
-function HangingTable({ value, error, refresh }: CallState<ReadonlyArray<Hanging>>) {
-  const [chosen, setChosen] = useState<Hanging | undefined>(undefined)
+function NoneHanging({ idleMs, isPartial }: { readonly idleMs: number; readonly isPartial: boolean }) {
   const where = useFiltered("topics") ? " in the topics that you may read" : ""
-  if (error !== undefined) return <Problem error={error} />
-  if (value === undefined) return <p class="note">Checking all partitions…</p>
-  if (value.length === 0) return <p class="note">No transaction is hanging{where}.</p>
+  const subject = isPartial ? "Among those that could be checked, no transaction" : "No transaction"
+  const age = `has been hanging for ${plural(idleMs / 60_000, "minute")} or longer`
+  return (
+    <p class="note">
+      {`${subject} ${idleMs === 0 ? "is hanging" : age}${where}.`}
+      {idleMs > 0 && " To find a newer one, choose “Any idle time”."}
+    </p>
+  )
+}
+
+interface HangingProps extends CallState<Success<"CheckTransactions">> {
+  readonly idleMs: number
+}
+
+function HangingTable({ value: check, error, refresh, idleMs }: HangingProps) {
+  const [chosen, setChosen] = useState<Hanging | undefined>(undefined)
+  if (check === undefined) return error === undefined ? <p class="note">Checking all partitions…</p> : null
+  const value = check.hanging
+  if (value.length === 0) return <NoneHanging idleMs={idleMs} isPartial={check.findings.length > 0} />
   const close = () => {
     setChosen(undefined)
     refresh()
@@ -139,16 +208,28 @@ function HangingTable({ value, error, refresh }: CallState<ReadonlyArray<Hanging
 }
 
 export function TransactionPage({ transactionalId }: { readonly transactionalId: string }) {
-  const { value, error } = useCall("Transaction", { transactionalId }, POLL_MS)
+  const { value, error, refresh } = useCall("Transaction", { transactionalId }, POLL_MS)
+  const [chosen, setChosen] = useState<Open>()
+  const ageOf = useAge()
   if (value === undefined) return <Unloaded title={transactionalId} error={error} />
+  const { state, startedAtMs } = value
+  const open = state === "Ongoing" && startedAtMs !== null ? { transactionalId, startedAtMs } : undefined
+  const close = () => {
+    setChosen(undefined)
+    refresh()
+  }
   return (
     <>
-      <header>
-        <p class="path">
-          <a href={hrefOf("transactions")}>Transactions</a>
-        </p>
-        <h1 class="code">{transactionalId}</h1>
+      <header class="line">
+        <div>
+          <p class="path">
+            <a href={hrefOf("transactions")}>Transactions</a>
+          </p>
+          <h1 class="code">{transactionalId}</h1>
+        </div>
+        {open && <TerminateButton open={open} onClick={setChosen} />}
       </header>
+      {chosen && <Terminate open={chosen} onClose={close} />}
       <Problem error={error} />
       <Facts
         facts={{
@@ -156,6 +237,7 @@ export function TransactionPage({ transactionalId }: { readonly transactionalId:
           "Producer id": value.producerId,
           "Producer epoch": value.producerEpoch,
           Started: value.startedAtMs === null ? "–" : formatTime(value.startedAtMs),
+          ...(open && { "Open for": ageOf(open.startedAtMs) }),
           Timeout: formatDuration(value.timeoutMs)
         }}
       />

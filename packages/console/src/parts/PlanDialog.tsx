@@ -8,6 +8,7 @@ import { withVisibleControls } from "../text/Bytes.ts"
 import { Dialog } from "./Dialog.tsx"
 import { Check } from "./Fields.tsx"
 import { SCROLLABLE } from "./Scrollable.ts"
+import { SlowCheck } from "./SlowCheck.tsx"
 
 export type Change = Payload<"Plan">
 type Plan = Success<"Plan">
@@ -134,7 +135,7 @@ export function PlanDialog({ change, ready = true, fits, isDangerous = true, onD
       {children}
       <div aria-live="polite">
         {plan && <PlanView {...plan} />}
-        {change && !plan && !planError && <p class="note">Checking the effects…</p>}
+        {change && !plan && !planError && <SlowCheck />}
       </div>
       {hasWarnings && (
         <Check

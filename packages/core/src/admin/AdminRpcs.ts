@@ -52,7 +52,15 @@ import { Throughput } from "./ThroughputRpcs.ts"
 import { CreateDelegationToken, DelegationTokens, ExpireDelegationToken, RenewDelegationToken } from "./TokenRpcs.ts"
 import { AddPartitions, CheckTopic, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
 import { ClusterTraces, FollowClusterTraces, FollowTraces, InFlight, ReplicaWrites, Traces } from "./TraceRpcs.ts"
-import { AbortTransaction, HangingTransactions, Producers, Transaction, Transactions } from "./TransactionRpcs.ts"
+import {
+  AbortTransaction,
+  CheckTransactions,
+  HangingTransactions,
+  Producers,
+  TerminateTransaction,
+  Transaction,
+  Transactions
+} from "./TransactionRpcs.ts"
 import { RecordWay, TraceWays } from "./WayRpcs.ts"
 
 /** The read-only calls. These may also be made with GET. */
@@ -69,6 +77,7 @@ export class AdminViews extends RpcGroup.make(
   Transactions,
   Transaction,
   HangingTransactions,
+  CheckTransactions,
   Users,
   Acls,
   TestAcl,
@@ -122,6 +131,7 @@ export class AdminRpcs extends AdminViews.add(
   SpreadReplicas,
   SetReplicationFactor,
   AbortTransaction,
+  TerminateTransaction,
   SetPassword,
   DeleteUser,
   CreateAcls,

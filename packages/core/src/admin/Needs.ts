@@ -96,6 +96,8 @@ const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
   Transactions: filtered,
   Transaction: ({ transactionalId }) => [onTransaction("DESCRIBE", transactionalId)],
   HangingTransactions: filtered,
+  CheckTransactions: filtered,
+  TerminateTransaction: ({ transactionalId }) => [onTransaction("WRITE", transactionalId)],
   AbortTransaction: topic("READ", { ...onCluster("ALTER"), alternative: onCluster("CLUSTER_ACTION") }),
   Producers: topic("READ"),
 

@@ -15,7 +15,7 @@ import { Finding } from "./Reasons.ts"
 import { DeleteSchemaVersion, DeleteSubject, SetCompatibility } from "./SchemaRpcs.ts"
 import { ExpireDelegationToken } from "./TokenRpcs.ts"
 import { AddPartitions, DeleteTopic } from "./TopicRpcs.ts"
-import { AbortTransaction } from "./TransactionRpcs.ts"
+import { AbortTransaction, TerminateTransaction } from "./TransactionRpcs.ts"
 
 const change = <const Call extends string, const Fields extends Schema.Struct.Fields>(call: Call, fields: Fields) =>
   Schema.Struct({ call: Schema.Literal(call), ...fields })
@@ -74,7 +74,8 @@ export const Change = Schema.Union([
   }),
   change("updateFeature", UpdateFeature.payloadSchema.fields),
   change("finishUpgrade", {}),
-  change("abortTransaction", AbortTransaction.payloadSchema.fields)
+  change("abortTransaction", AbortTransaction.payloadSchema.fields),
+  change("terminateTransaction", TerminateTransaction.payloadSchema.fields)
 ])
 export type Change = typeof Change.Type
 

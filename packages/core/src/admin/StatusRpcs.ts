@@ -43,7 +43,7 @@ export const Status = Rpc.make("Status", { success: NodeStatus })
  */
 export const AllowedCalls = Rpc.make("AllowedCalls", {
   payload: {
-    kind: Schema.Literals(["cluster", "topic", "group", "subject"]),
+    kind: Schema.Literals(["cluster", "topic", "group", "subject", "transactionalId"]),
     /** Empty for the cluster. */
     name: Schema.String
   },

@@ -30,11 +30,15 @@ export const Transactions = Rpc.make("Transactions", {
     /** A substring of the transactional id. */
     search: Schema.optional(Schema.String),
     /** Default: 100. The result's `leftOut` counts the matches beyond the limit. */
-    limit: Schema.optional(Schema.Int)
+    limit: Schema.optional(Schema.Int),
+    /** Also returns when the first 100 open transactions of the list have started. */
+    starts: Schema.optional(Schema.Boolean)
   },
   success: Schema.Struct({
     transactions: Schema.Array(TransactionSummary),
     leftOut: Schema.Int,
+    /** Present with `starts`. A transaction that has just ended is missing. */
+    starts: Schema.optional(Schema.Array(Schema.Struct({ transactionalId: Schema.String, startedAtMs: Schema.Int }))),
     /** Present if the list may lack transactional ids, because a coordinator is unavailable. */
     findings: Schema.optional(Schema.Array(Finding))
   }),
@@ -63,6 +67,30 @@ export const HangingTransactions = Rpc.make("HangingTransactions", {
   payload: { olderThanMs: Schema.optional(Schema.Int) },
   success: Schema.Array(HangingTransaction),
   error: RequestError
+})
+
+/** Like `hangingTransactions`, but an unavailable partition or coordinator does not fail the call. */
+export const CheckTransactions = Rpc.make("CheckTransactions", {
+  payload: HangingTransactions.payloadSchema.fields,
+  success: Schema.Struct({
+    hanging: Schema.Array(HangingTransaction),
+    /** What could not be checked. If there are any, the list may be incomplete. */
+    findings: Schema.Array(Finding)
+  }),
+  error: RequestError
+})
+
+/**
+ * Aborts the open transaction of a transactional id in all its partitions, and fences its producer. It succeeds once the
+ * transaction has ended. Fails if the id has no open transaction, or if the producer commits first.
+ */
+export const TerminateTransaction = Rpc.make("TerminateTransaction", {
+  payload: {
+    transactionalId: Schema.String,
+    /** The start of the transaction to abort, as `transaction` returns it. Default: the transaction that is open now. */
+    startedAtMs: Schema.optional(Schema.Int)
+  },
+  error: ResourceError
 })
 
 /** Aborts a hanging transaction in one partition. Fails if the transaction's coordinator will still complete it. */

@@ -86,7 +86,7 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartit
     label: "blocked",
     summary: "The next record belongs to an open transaction, which read_committed consumers cannot pass.",
     remedy:
-      'Let the producer finish, restart it with the same transactional ID, or wait for the timeout. If the transaction outlasts its timeout, run "chronik-effect transaction find-hanging".',
+      'Let the producer finish, restart it with the same transactional ID, or wait for the timeout. If the producer has crashed, end the transaction now with "chronik-effect transaction abort ID". If the transaction outlasts its timeout, run "chronik-effect transaction find-hanging".',
     sentence: blockedSentence
   },
   "not-advancing": {

@@ -27,6 +27,7 @@ it.each<[Parameters<typeof needsOf>[0], object, string]>([
   ["DeleteOffsets", {}, "delete group:g, read topic:t"],
   ["Transaction", {}, "describe transactional-id:x"],
   ["AbortTransaction", {}, "alter cluster or cluster-action cluster, read topic:t"],
+  ["TerminateTransaction", {}, "write transactional-id:x"],
   ["Reassign", {}, "alter cluster, describe topic:t"],
   ["Reassign", { partitions: [] }, "alter cluster"],
   ["TestAcl", {}, "describe cluster, describe-configs cluster"],

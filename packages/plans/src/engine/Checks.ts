@@ -29,6 +29,7 @@ type ClusterCheck =
   | "all-offsets"
   | "dead-jobs"
   | "hanging-transaction"
+  | "transaction-topics"
   | "acls"
   | "authorizer"
   | "users"
@@ -89,6 +90,7 @@ const SUBJECTS: Sentences<Check> = {
   "all-offsets": () => "the offsets of all groups",
   "dead-jobs": () => "the number of dead jobs",
   "hanging-transaction": () => "whether the transaction is hanging",
+  "transaction-topics": () => "whether the transaction has records in other topics",
   acls: () => "the present ACLs",
   authorizer: () => "the authorizer's configs",
   users: () => "the present users",

@@ -37,7 +37,7 @@ const find = Effect.fnUntraced(function* (
 
 const SENTENCES: Sentences<{ readonly _tag: "transaction-not-hanging"; readonly producerId: number }> = {
   "transaction-not-hanging": () =>
-    "The transaction is not hanging: its coordinator will complete it. If it commits in its other partitions, it is no longer atomic."
+    "The transaction is not hanging: its coordinator will complete it. If it commits in its other partitions, it is no longer atomic. To abort all of it, name its transactional ID instead."
 }
 
 export const abortTransaction: Kind<Abort, Seen> = {
@@ -76,7 +76,7 @@ export function abortIfHanging(unrestricted: KafkaClient): Kind<Abort, Seen> {
     const { topic, partition, offset } = change
     yield* requirePartitions(yield* findTopic(client, topic), [partition])
     const [hanging] = yield* TransactionAdmin.hangingAmong(unrestricted, [yield* find(client, change)])
-    const message = `The transaction at offset ${offset} of ${topic}-${partition} is not hanging: its coordinator will complete it.`
+    const message = `The transaction at offset ${offset} of ${topic}-${partition} is not hanging: its coordinator will complete it. To abort it now, call "terminateTransaction" with its transactional id.`
     return hanging ?? (yield* clientError("unsupported", message))
   })
   return {

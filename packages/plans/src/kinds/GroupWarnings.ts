@@ -21,6 +21,8 @@ export type GroupReason = { readonly group: string } & (
       readonly records: number
     }
   | { readonly _tag: "all-topics-reset"; readonly topics: ReadonlyArray<string> }
+  | { readonly _tag: "no-offsets-to-reset" }
+  | { readonly _tag: "partitions-left-out"; readonly partitions: ReadonlyArray<TopicPartition> }
   | { readonly _tag: "shift-limited"; readonly partitions: ReadonlyArray<TopicPartition> }
   | { readonly _tag: "shift-without-offset"; readonly partitions: ReadonlyArray<TopicPartition> }
   | { readonly _tag: "offset-outside-log"; readonly partitions: ReadonlyArray<TopicPartition> }
@@ -49,6 +51,10 @@ export const GROUP_SENTENCES: Sentences<GroupReason> = {
   "unread-records-deleted": ({ group, topic, records }) =>
     `Retention or DeleteRecords removed up to ${counted(records, "record")} of ${topic} that group ${group} had not read. No reset can bring a deleted record back.`,
   "all-topics-reset": ({ topics }) => `No topic was named, so the reset moves all of these: ${listed(topics)}.`,
+  "no-offsets-to-reset": ({ group }) =>
+    `Group ${group} has no offsets, and no topic was named. Name a topic to set where the group starts.`,
+  "partitions-left-out": ({ group, partitions }) =>
+    `Group ${group} has no offset in ${listed(partitions.map(keyOf))}, so the reset changes nothing there, and its consumers may skip those records. Name the topic to reset all its partitions.`,
   "offset-outside-log": ({ partitions }) =>
     `The offset is outside the log of ${listed(partitions.map(keyOf))}, so the nearest one is used.`,
   "shift-limited": ({ partitions }) =>

@@ -11,6 +11,7 @@ import { alterQuotas } from "./Quotas.ts"
 import { reassign, setReplicationFactor, spreadReplicas } from "./Replicas.ts"
 import { resetGroup } from "./ResetKind.ts"
 import { resetPartition } from "./ResetPartition.ts"
+import { terminateTransaction } from "./TerminateTransaction.ts"
 import { addPartitions, deleteRecords, deleteTopic } from "./TopicKinds.ts"
 import { updateFeature } from "./Versions.ts"
 
@@ -36,5 +37,6 @@ export const KINDS = {
   forgetNode,
   resetPartition,
   updateFeature,
-  abortTransaction
+  abortTransaction,
+  terminateTransaction
 } satisfies { readonly [Call in Change["call"]]?: Kind<ChangeOf<Call>, unknown, unknown> }

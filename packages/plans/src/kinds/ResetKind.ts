@@ -10,7 +10,7 @@ import {
 } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { findTopics, timestampOf } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { skipRecords } from "@chronik-effect/client/consume/SkipRecords.ts"
 import { withoutRetryTopics } from "@chronik-effect/client/jobs/GroupTopics.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
@@ -18,12 +18,13 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { identity } from "effect/Function"
 import { requireWhole } from "../engine/Lists.ts"
-import { keyOf, logsOf, requirePartitions, type Span } from "../engine/Logs.ts"
+import { keyOf, logsOf, placesOf, requirePartitions, type Span } from "../engine/Logs.ts"
 import {
   type ChangeOf,
   counted,
   idFact,
   type Kind,
+  type Look,
   noticesFrom,
   type PlanEffect,
   sumOf,
@@ -177,7 +178,24 @@ function lossReasons(
   )
 }
 
+/** Without a topic, a reset covers only the partitions in which the group has an offset. */
+const followsOffsets = ({ topics, to }: Change): boolean => topics === undefined && !isExact(to) && !isCopy(to)
+
+/** Returns the other partitions of the reset's topics, unless they are known to be empty. */
+const lookAtLeftOut = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topics: ReadonlyArray<TopicMetadata>,
+  { ref, moves }: Moves,
+  look: Look
+): Effect.fn.Return<ReadonlyArray<TopicPartition>> {
+  const covered = new Set(moves.map(keyOf))
+  const others = topics.flatMap(placesOf).filter((place) => !covered.has(keyOf(place)))
+  const logs = others.length === 0 ? [] : yield* look({ _tag: "lag", group: ref.groupId }, logsOf(client, others))
+  return others.filter((_, at) => logs === undefined || logs[at]!.start < logs[at]!.end)
+})
+
 interface Seen extends Moves {
+  readonly leftOut: ReadonlyArray<TopicPartition>
   readonly state: GroupState
   readonly nowMs: number
   /** The logs in which an offset moves, or is found by its time. */
@@ -203,7 +221,8 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
     const logs = yield* look({ _tag: "lag", group: change.group }, logsOf(client, checked))
     const ahead = moves.flatMap(({ from, ...move }) => (from !== null && move.to > from ? { ...move, from } : []))
     const released = yield* lookAtReleases(client, ref.isShare ? ahead : [], look)
-    return { ...planned, ids, nowMs, state, logs, released }
+    const leftOut = followsOffsets(change) ? yield* lookAtLeftOut(client, topics, planned, look) : []
+    return { ...planned, leftOut, ids, nowMs, state, logs, released }
   }),
   decide: (seen, change) => {
     const { ref, moves, ids, state, logs, released } = seen
@@ -215,7 +234,9 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
       effects: [...moves.map((move) => effectOf(group, move, logOf.get(keyOf(move)))), ...released],
       warnings: [
         ...noticesFrom(GROUP_SENTENCES, [
-          state.type === "none" && moves.length > 0 && { _tag: "group-created", group }
+          state.type === "none" && moves.length > 0 && { _tag: "group-created", group },
+          followsOffsets(change) && moves.length === 0 && { _tag: "no-offsets-to-reset", group },
+          seen.leftOut.length > 0 && { _tag: "partitions-left-out", group, partitions: seen.leftOut }
         ]),
         ...warningsFrom(GROUP_SENTENCES, [membersReason(group, state), moverReason(group)]),
         ...seen.sourceFindings,

@@ -30,6 +30,13 @@ const logPath = ({ topic, partition }: PlanEffect): string => `topics/${topic}/$
 
 const moveReplicas: Case["check"] = (effect, account) => account.moves(`${logPath(effect)}/replicas`, effect)
 
+const abortsRecord: Case["check"] = (effect, account) => {
+  const path = logPath(effect)
+  account.moves(`${path}/end`, { to: Number(account.before.get(`${path}/end`)) + 1 })
+  account.moves(`${path}/records/${effect.from}`, { to: null })
+  if (account.before.get(`${path}/open`) === effect.from) account.deletes(`${path}/open`)
+}
+
 /** The effects name only a principal, so each must stand for one of its ACLs. */
 const changeAcl: Case["check"] = ({ name }, account) => {
   const { before, after, plan } = account
@@ -153,11 +160,16 @@ export const CASES: { readonly [C in Call]: Case<ChangeOf<C>> } = {
       const topic = world.random.pick(["events", "table", "tiered", "jobs"])
       return { topic, partition: 0, offset: world.openTransaction(topic, { hangs: world.random.chance(0.7) }) }
     },
-    check: (effect, account) => {
-      const path = logPath(effect)
-      account.moves(`${path}/end`, { to: Number(account.before.get(`${path}/end`)) + 1 })
-      account.moves(`${path}/records/${effect.from}`, { to: null })
-      if (account.before.get(`${path}/open`) === effect.from) account.deletes(`${path}/open`)
+    check: abortsRecord
+  },
+  terminateTransaction: {
+    choose: (world) => {
+      const id = world.nextWriterId()
+      world.openTransaction(world.random.pick(["events", "table", "tiered", "jobs"]), { hangs: false, id })
+      return { transactionalId: id }
+    },
+    check: (effect, account, change) => {
+      if (effect.kind === "records") abortsRecord(effect, account, change)
     }
   },
   deleteUser: {

@@ -168,14 +168,21 @@ export class SeededCluster extends Operator {
   }
 
   /** Opens a transaction in partition 0, and returns its first offset. No coordinator knows one that hangs. */
-  openTransaction(topic: string, { hangs }: { readonly hangs: boolean }): number {
-    const writer = new Writer(`writer-${this.#writers++}`, 1)
+  openTransaction(
+    topic: string,
+    { hangs, id = this.nextWriterId() }: { readonly hangs: boolean; readonly id?: string }
+  ): number {
+    const writer = new Writer(id, 1)
     const record = { ...recordOf("k0", "open"), timestamp: this.hosts.trueMs }
     return this.ask((kafka) =>
       Effect.tap(listOffset(kafka, topic, 0, LATEST), () =>
         Effect.andThen(writer.initialize(kafka, LONG_MS), (hangs ? writer.write : writer.send)(kafka, topic, record))
       )
     )
+  }
+
+  nextWriterId(): string {
+    return `writer-${this.#writers++}`
   }
 
   /** Stops a node that every partition can spare, and may start a move that waits for it. */

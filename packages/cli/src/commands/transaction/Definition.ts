@@ -51,15 +51,19 @@ export const transaction: Command = {
     },
     {
       name: "abort",
-      doc: "Abort a hanging transaction in one partition",
-      notes: ['"transaction find-hanging" prints the arguments for this command.'],
+      doc: "Abort an open transaction, or a hanging one in one partition",
+      notes: [
+        "With a transactional ID, it aborts that ID's open transaction in all partitions, and waits until the transaction has ended. A producer that is still running is fenced.",
+        'A hanging transaction needs its topic, partition and offset instead, which "transaction find-hanging" prints.'
+      ],
       arguments: [
-        { name: "topic", doc: "Topic name" },
-        { name: "partition", doc: "Partition number" },
-        { name: "offset", doc: "First offset of the transaction" }
+        { name: "id-or-topic", doc: "Transactional ID, or the topic of a hanging transaction" },
+        { name: "partition", doc: "Partition of the hanging transaction", optional: true },
+        { name: "offset", doc: "First offset of the hanging transaction", optional: true }
       ],
       flags: [YES, ...CLUSTER],
       examples: [
+        ["Abort the open transaction of a producer that has crashed", "chronik-effect transaction abort payments-1"],
         [
           "Abort the transaction that starts at offset 1200 of partition 0",
           "chronik-effect transaction abort orders 0 1200"

@@ -13,7 +13,9 @@ import { command } from "@chronik-effect/core/text/Command.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { ageText } from "@chronik-effect/core/text/Units.ts"
 import { abortTransaction } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
+import { terminateTransaction } from "@chronik-effect/plans/kinds/TerminateTransaction.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
@@ -96,7 +98,17 @@ export async function findHanging(parsed: Parsed): Promise<number> {
   return 0
 }
 
+async function terminate(parsed: Parsed, transactionalId: string): Promise<number> {
+  const change = { call: "terminateTransaction", transactionalId } as const
+  const done = await withClient(parsed, (client) => runChange(parsed, terminateTransaction, client, change))
+  if (done) print(`Aborted the transaction of "${transactionalId}".`)
+  return 0
+}
+
 export async function abort(parsed: Parsed): Promise<number> {
+  if (parsed.arguments.length === 1) return terminate(parsed, parsed.arguments[0]!)
+  if (parsed.arguments.length === 2)
+    throw usage("The offset is missing. Give a transactional ID alone, or a topic, a partition and an offset.")
   const [topic, ...numbers] = parsed.arguments as [string, string, string]
   const partition = readInt(numbers[0], "The partition", 0, 0x7fff_ffff, "a partition number")
   const offset = readInt(numbers[1], "The offset", 0, Number.MAX_SAFE_INTEGER, "an offset")

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest"
 import { commandLine, rowsOf } from "../../../../../test/support/CommandLine.ts"
 import { Peer } from "../../../../../test/support/raw/Peer.ts"
 import { createTopic, fetchOne, type Topic } from "../../../../../test/support/raw/Requests.ts"
-import { TransactionClient } from "../../../../../test/support/raw/TransactionClient.ts"
+import { committedValues, TransactionClient } from "../../../../../test/support/raw/TransactionClient.ts"
 
 let broker: EmbeddedBroker
 let peer: Peer
@@ -62,4 +62,60 @@ test("a hanging transaction is found, and the printed command aborts it", async 
     stderr: expect.stringMatching(/^The transaction .* will be aborted.*\n$/)
   })
   expect(await fetchOne(peer, lost, { isolationLevel: 1 })).toMatchObject({ lastStableOffset: 2, highWatermark: 2 })
+})
+
+async function begin(id: string, generation: 1 | 2): Promise<readonly [TransactionClient, Topic]> {
+  const own = await createTopic(peer, id)
+  const producer = new TransactionClient(peer, id, generation)
+  await producer.initialize(900_000)
+  if (generation === 1) await producer.add(own)
+  expect(await producer.send(own, "a record")).toBe(ErrorCode.NONE)
+  return [producer, own]
+}
+
+test.for([1, 2] as const)(
+  "an open transaction of protocol %i is aborted by its ID, and cannot commit",
+  async (generation) => {
+    const id = `crashed${generation}`
+    const [producer, own] = await begin(id, generation)
+    const preview = await commandLine("transaction", "abort", id, "--dry-run", ...at)
+    expect(preview.stdout).toContain("If its producer is still running, it will be fenced")
+    expect(preview.stdout).toContain(`Its records in ${id}-0, from offset 0, will be discarded.`)
+    expect(await fetchOne(peer, own, { isolationLevel: 1 })).toMatchObject({ lastStableOffset: 0, highWatermark: 1 })
+    const ended = await commandLine("transaction", "abort", id, ...at)
+    expect([ended.code, ended.stdout]).toEqual([0, `Aborted the transaction of "${id}".\n`])
+    expect(await fetchOne(peer, own, { isolationLevel: 1 })).toMatchObject({ lastStableOffset: 2, highWatermark: 2 })
+    expect(await producer.end(true)).not.toBe(ErrorCode.NONE)
+    expect(await committedValues(peer, own)).toEqual([])
+    const again = await commandLine("transaction", "abort", id, ...at)
+    expect([again.code, again.stderr]).toEqual([1, expect.stringContaining("its state is CompleteAbort")])
+  }
+)
+
+test("aborting creates no ID, and rejects a place without its offset", async () => {
+  const unknown = await commandLine("transaction", "abort", "misspelled", ...at)
+  expect([unknown.code, unknown.stderr]).toEqual([1, expect.stringContaining("TRANSACTIONAL_ID_NOT_FOUND")])
+  const pinned = broker.adminClient.terminateTransaction({ transactionalId: "misspelled", startedAtMs: 1 })
+  await expect(pinned).rejects.toMatchObject({ _tag: "NotFound" })
+  expect((await commandLine("transaction", "list", ...at)).stdout).not.toContain("misspelled")
+  const partial = await commandLine("transaction", "abort", "booked", "0", ...at)
+  expect([partial.code, partial.stderr]).toEqual([2, expect.stringContaining("The offset is missing")])
+})
+
+test("a plan aborts neither a transaction that has committed, nor a later one", async () => {
+  const [producer, own] = await begin("busy", 1)
+  const admin = broker.adminClient
+  const plan = await admin.plan({ call: "terminateTransaction", transactionalId: "busy" })
+  const pinned = {
+    transactionalId: "busy",
+    startedAtMs: (await admin.transaction({ transactionalId: "busy" })).startedAtMs!
+  }
+  expect(await producer.end(true)).toBe(ErrorCode.NONE)
+  await expect(admin.terminateTransaction(pinned)).rejects.toThrow("its producer has committed it")
+  await producer.add(own)
+  await producer.send(own, "a later record")
+  await expect(admin.applyPlan(plan)).rejects.toThrow("its producer has started another")
+  await expect(admin.terminateTransaction(pinned)).rejects.toThrow("has ended already. Nothing was changed.")
+  expect(await producer.end(true)).toBe(ErrorCode.NONE)
+  await expect.poll(() => committedValues(peer, own)).toEqual(["a record", "a later record"])
 })

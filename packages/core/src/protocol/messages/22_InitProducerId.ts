@@ -36,6 +36,9 @@ export const InitProducerIdResponse = message(
 )
 export type InitProducerIdResponse = TypeOf<typeof InitProducerIdResponse>
 
+/** The timeout in a request that only aborts a transaction. No producer could work with it, so the audit log tells them apart. */
+export const TERMINATION_TIMEOUT_MS = 1
+
 // Version 6 (two-phase commit) is not advertised, because it is unstable in Kafka.
 export const InitProducerIdApi = changingApi(22, "InitProducerId", InitProducerIdRequest, InitProducerIdResponse, {
   goesTo: ({ transactionalId }) => (typeof transactionalId === "string" ? toTransaction(transactionalId) : toAny()),

@@ -49,7 +49,8 @@ export const OFFERED: Readonly<Record<Resource["kind"], ReadonlyArray<Tag>>> = {
     "AbortTransaction"
   ],
   group: ["Configs", "AlterConfigs", "ResetGroup", "DeleteGroup", "Redrive", "Discard"],
-  subject: ["Subject", "RegisterSchema", "DeleteSubject"]
+  subject: ["Subject", "RegisterSchema", "DeleteSubject"],
+  transactionalId: ["TerminateTransaction"]
 }
 
 /** Returns the permissions that the table leaves to the registry or the queue. */

@@ -44,6 +44,7 @@ const RULES: { readonly [Call in Tag]: Rule<Input<Call>> } = {
   Redrive: byRequests,
   Discard: byRequests,
   AbortTransaction: byRequests,
+  TerminateTransaction: byRequests,
   Reassign: byRequests,
   SetReplicationFactor: byRequests,
   SpreadReplicas: byRequests,

@@ -66,6 +66,7 @@ const kindsOver = Effect.fnUntraced(function* (
 function resourceOf(change: Change): string {
   if ("group" in change) return `group ${change.group}`
   if ("topic" in change) return `topic ${change.topic}`
+  if ("transactionalId" in change) return `transaction ${change.transactionalId}`
   if ("subject" in change) return `subject ${change.subject}`
   return change.call === "alterConfigs" ? `${change.kind} ${change.name}` : "cluster"
 }

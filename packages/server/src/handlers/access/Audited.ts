@@ -34,6 +34,8 @@ function outcomeOf(codes: ReadonlyArray<number> | undefined, extent: Extent): st
   if (codes === undefined) return "interrupted"
   const error = codes.find((code) => code !== ErrorCode.NONE)
   if (error === undefined) return extent === "preview" ? "validated only" : "done"
+  // This is how a coordinator says that it is ending a transaction.
+  if (error === ErrorCode.CONCURRENT_TRANSACTIONS) return "in progress"
   if (extent === "preview") return `${errorName(error)}, validated only`
   return extent === "some" ? `${errorName(error)}, partly done` : errorName(error)
 }

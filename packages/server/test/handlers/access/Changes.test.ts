@@ -55,6 +55,8 @@ it.each<[string, string | undefined, object]>([
     "x (SCRAM-SHA-256 removed), y (SCRAM-SHA-512)",
     { deletions: [{ name: "x", mechanism: 1 }], upsertions: [{ name: "y", mechanism: 2 }] }
   ],
+  ["InitProducerId", "abort of transaction t", { transactionalId: "t", transactionTimeoutMs: 1 }],
+  ["InitProducerId", undefined, { transactionalId: "t", transactionTimeoutMs: 60_000 }],
   ["UpdateFeatures", "share.version", { featureUpdates: [{ feature: "share.version" }] }],
   ["UnregisterBroker", "7", { brokerId: 7 }],
   ["AddRaftVoter", "7", { voterId: 7 }],
