@@ -14,7 +14,7 @@ it("every field in milliseconds takes a Duration, unless it is a timestamp", () 
   const names = [...AdminRpcs.requests.values()]
     .flatMap(({ payloadSchema }) => alternativesOf(payloadSchema.ast).filter(SchemaAST.isObjects))
     .flatMap(({ propertySignatures }) => propertySignatures.map(({ name }) => String(name)))
-  const expected = ["timeMs", ...TIMES.map((time) => `${time}Ms`)]
+  const expected = ["timeMs", "startedAtMs", ...TIMES.map((time) => `${time}Ms`)]
   expect(new Set(names.filter((name) => name.endsWith("Ms")))).toEqual(new Set(expected))
 })
 
