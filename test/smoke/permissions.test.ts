@@ -96,7 +96,9 @@ const runTrials = async <T extends Trial>(
     // In old versions, this API responds to a denial with an empty list.
     if (!isDenied && name !== "DescribeLogDirs") expect(denied, JSON.stringify(trial)).toEqual([])
     if (isDenied && !(trial.lacks === "topic" && withholds)) expect(denied, JSON.stringify(trial)).not.toEqual([])
-    const authors = lines.mock.calls.filter((line) => /(done|^ok)$/.test(line[3])).map(([who]) => who.principal.name)
+    const authors = lines.mock.calls
+      .filter((line) => /(done|^ok|^in progress)$/.test(line[3]))
+      .map(([who]) => who.principal.name)
     // A user has two credentials, and Kafka's protocol changes one per request.
     const count = changes === false || trial.lacks !== undefined ? 0 : /^(setPassword|deleteUser)$/i.test(name) ? 2 : 1
     if (changes !== undefined && !NOT_ADMINISTRATIVE.has(name) && !withholds)
