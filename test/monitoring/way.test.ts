@@ -51,7 +51,7 @@ function follow(admin: () => AdminApi, topic: string, offset: number) {
     now,
     held: (cause: string) =>
       until((way) => expect(waitFor(way, cause)).toMatchObject({ isOngoing: true, durationMs: isLong })),
-    committed: () => until((way) => expect(way.groups[0]?.committed.state).toBe("passed"))
+    committed: () => until((way) => expect([way.state, way.groups[0]?.committed.state]).toEqual(["readable", "passed"]))
   }
 }
 

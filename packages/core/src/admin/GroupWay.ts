@@ -49,7 +49,7 @@ function fetchedOf(sources: Sources, group: GroupFacts, own: ReadonlyArray<Sight
   if (first === undefined) {
     if (lack !== undefined) return timeless("unknown", lack)
     const note = group.shareGroup === null ? "no fetch has the client ID and host of a member" : "it was not delivered"
-    if (group.isDone) return timeless("unknown", note)
+    if (group.isDone) return timeless(group.shareGroup === null ? "unknown" : "never", note)
     return timeless(sources.state === "deleted" || sources.state === "removed" ? "never" : "pending", note)
   }
   if (!sources.groups.some((other) => other !== group && own.some((served) => isOf(other, served)))) {
@@ -94,6 +94,19 @@ function backlogUntil(offset: number, group: GroupFacts, { fetched, fetch }: Pro
   return hasBacklog && fetch?.from != null && fetch.from < offset ? Math.max(isBehind, fetch.earliestMs) : isBehind
 }
 
+/** Returns when a rebalance began before which the group did nothing, as after a member's crash, or else 0. */
+function idleUntil({ periods, movedMs, shareGroup }: GroupFacts, { fetched }: Progress): number {
+  const fromMs = shareGroup === null ? (periods[0]?.fromMs ?? 0) : 0
+  const isUnfetched = fetched.state === "pending" || (fetched.earliestMs ?? 0) > fromMs
+  return isUnfetched && (movedMs ?? Number.POSITIVE_INFINITY) > fromMs ? fromMs : 0
+}
+
+function backlogText(offset: number, { offsetThen, movedMs, shareGroup }: GroupFacts): string {
+  const ahead = offset - (offsetThen ?? offset)
+  const text = `a backlog of ${ahead > 0 ? plural(ahead, "earlier offset") : "earlier records"}`
+  return movedMs === null && shareGroup === null ? `${text}, without a commit in that time` : text
+}
+
 /** Divides the time from readable to committed. A rebalance or a lack of members takes precedence over the rest. */
 function waitsOf({ offset, durable, readable }: Sources, group: GroupFacts, progress: Progress): Array<WayWait> {
   const { fetched, committed, fetch } = progress
@@ -105,7 +118,8 @@ function waitsOf({ offset, durable, readable }: Sources, group: GroupFacts, prog
   if (fromMs === null || toMs === null || fetched.state === "never") return []
   const clamped = (ms: number, leastMs: number): number => Math.min(toMs, Math.max(leastMs, ms))
   const knownMs = clamped(group.sinceMs, fromMs)
-  const backlogMs = clamped(backlogUntil(offset, group, progress), knownMs)
+  const idleMs = clamped(idleUntil(group, progress), knownMs)
+  const backlogMs = clamped(backlogUntil(offset, group, progress), idleMs)
   const fetchedMs = clamped(fetched.state === "pending" ? toMs : (fetched.earliestMs ?? 0), backlogMs)
   const within = (from: number, to: number, periods = group.periods): number =>
     periods.reduce((sum, period) => sum + overlap(from, to, period.fromMs, period.toMs ?? toMs), 0)
@@ -120,19 +134,14 @@ function waitsOf({ offset, durable, readable }: Sources, group: GroupFacts, prog
     const isOngoing = isPending && to === toMs && lasting === undefined
     return waitOf(to - from - within(from, to), { cause, text, isLowerBound, isOngoing })
   }
-  const ahead = offset - (group.offsetThen ?? offset)
   const inFetch = offset - (fetch?.from ?? offset)
   const finish = `the consumer to ${fetched.earliestMs === null ? "fetch, handle" : "handle"} and commit it`
   return [
     waitOf(knownMs - fromMs, { cause: "unknown", text: `something that node ${group.node} does not remember` }),
     inPeriods("no-member", "a consumer: the group had no member"),
     inPeriods("rebalance", "a rebalance"),
-    between(
-      knownMs,
-      backlogMs,
-      "backlog",
-      `a backlog of ${ahead > 0 ? plural(ahead, "earlier offset") : "earlier records"}`
-    ),
+    between(knownMs, idleMs, "consumer", "a consumer that committed nothing until the members changed"),
+    between(idleMs, backlogMs, "backlog", backlogText(offset, group)),
     between(backlogMs, fetchedMs, "consumer", "the consumer to fetch it"),
     between(fetchedMs, toMs, "consumer", inFetch > 0 ? `${finish}, after ${inFetch} earlier in the same fetch` : finish)
   ].filter(({ durationMs }) => durationMs! > 0)
@@ -140,11 +149,19 @@ function waitsOf({ offset, durable, readable }: Sources, group: GroupFacts, prog
 
 export function groupWays(sources: Sources): Pick<Way, "groups" | "otherFetches"> {
   const fetches = sightings(sources.logs, "fetches")
+  const others = fetches.filter(
+    (served) => served.shareGroup === null && !sources.groups.some((group) => isOf(group, served))
+  )
+  const isForConsumers = sources.state !== "aborted" && sources.state !== "marker"
+  const isEveryFetchKnown = others.length === 0 && whyFetchesLack(sources) === undefined
   const wayOf = (group: GroupFacts): GroupWay => {
     const own = fetches.filter((served) => isOf(group, served))
     const [fetched, committed] = [fetchedOf(sources, group, own), committedOf(sources, group)]
     const isCertain = fetched.earliestMs !== null && fetched.latestMs === own[0]?.latestMs
-    const waits = waitsOf(sources, group, { fetched, committed, fetch: isCertain ? own[0] : undefined })
+    // A reset, or a consumer that starts at the end, commits beyond a record that it has not waited for.
+    const mayBeSkipped = group.isDone && own.length === 0 && isEveryFetchKnown
+    const progress = { fetched, committed, fetch: isCertain ? own[0] : undefined }
+    const waits = isForConsumers && !mayBeSkipped ? waitsOf(sources, group, progress) : []
     return { group: group.group, fetched, committed, waits }
   }
   return {
@@ -152,9 +169,6 @@ export function groupWays(sources: Sources): Pick<Way, "groups" | "otherFetches"
       .filter(({ group }) => sources.isVisible(group))
       .toSorted((a, b) => (a.group < b.group ? -1 : 1))
       .map(wayOf),
-    otherFetches: fetches
-      .filter((served) => served.shareGroup === null && !sources.groups.some((group) => isOf(group, served)))
-      .slice(0, OTHER_FETCHES_MAX)
-      .map((served) => passed(served, served.node, byClient(served)))
+    otherFetches: others.slice(0, OTHER_FETCHES_MAX).map((served) => passed(served, served.node, byClient(served)))
   }
 }

@@ -75,6 +75,8 @@ export const GroupFacts = Struct({
   commit: NullOr(Struct({ ...bounds, isFirst: Flag })),
   /** The last commit of earlier records only. */
   earlierMs: NullOr(Finite),
+  /** The first commit since the record became readable, whether or not it passed the record. */
+  movedMs: NullOr(Finite),
   /** The committed offset when the record became readable, if there was one. */
   offsetThen: NullOr(Finite),
   /** The members, and the one that committed. */

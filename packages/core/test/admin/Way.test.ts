@@ -33,7 +33,7 @@ const log = (more: Partial<LogFacts> = {}): LogFacts => ({
 })
 const group = (more: Partial<GroupFacts> = {}): GroupFacts => ({
   ...{ group: "payments", node: 1, nowMs: NOW, shareGroup: null, isDone: true, earlierMs: null, offsetThen: 26 },
-  ...{ commit: { ...at(4_030), isFirst: false }, clients: [SHOP], periods: [], sinceMs: 0 },
+  ...{ commit: { ...at(4_030), isFirst: false }, clients: [SHOP], periods: [], sinceMs: 0, movedMs: 4_030 },
   ...more
 })
 const committedAt = (ms: number) => ({ commit: { ...at(ms), isFirst: false } })
@@ -148,6 +148,20 @@ describe("in a group", () => {
     expect(groupCauses({ fetches: [served(9_020)] }, { ...committedAt(9_030), periods })).toEqual([
       ...["no-member 2000", "rebalance 3000", "consumer 10", "consumer 10"]
     ])
+  })
+
+  it("does not call the silence of a crashed member a backlog", () => {
+    const periods = [{ isRebalance: true, fromMs: 34_010, toMs: 36_010 }]
+    const facts = { ...committedAt(36_030), offsetThen: 6, periods, movedMs: 36_030 }
+    const fetches = [served(36_020, { from: 6 })]
+    expect(groupCauses({ fetches }, facts)).toEqual(["rebalance 2000", "consumer 30000", "backlog 10", "consumer 10"])
+    expect(groupCauses({ fetches }, { ...facts, movedMs: 5_000 })).toContain("backlog 30010")
+  })
+
+  it("has no waits for a record that the group has skipped, or that was aborted", () => {
+    expect(groupCauses({ fetches: [] }, {})).toEqual([])
+    const logs = [log({ leader: { ...LEADER, abortedProducers: [7] } })]
+    expect(way({ logs, record: { ...RECORD, transactionalProducer: 7 } }).groups[0]!.waits).toEqual([])
   })
 
   it("names no cause for the time before the coordinator took over", () => {

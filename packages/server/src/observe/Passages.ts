@@ -69,8 +69,15 @@ export class Passages {
   readonly #throttles = new WeakMap<object, { fromMicros: number; toMicros: number }>()
   #throttlesMatterUntil = 0
   #readerCount = 0
+  readonly #recording: { readonly enabled: boolean }
+
+  /** A benchmark turns `recording` off, to measure what it adds to writes and fetches. */
+  constructor(recording = { enabled: true }) {
+    this.#recording = recording
+  }
 
   stored({ connection, receivedAtMicros, stalledMicros }: Asking, append: Appended): void {
+    if (!this.#recording.enabled) return
     const { logId, baseOffset, endOffset, appendedMicros } = append
     const heldMicros = appendedMicros - receivedAtMicros + stalledMicros
     this.#writes.add(logId * STEPS + Step.stored, append.leaderEpoch, baseOffset, endOffset, appendedMicros, heldMicros)
@@ -89,7 +96,7 @@ export class Passages {
 
   /** Records that a leader's high watermark has moved, because of a follower's acknowledgment or `OWN_DISK`. */
   durable(logId: number, from: number, end: number, nowMicros: number, by: number): void {
-    this.#writes.add(logId * STEPS + Step.durable, 0, from, end, nowMicros, by)
+    if (this.#recording.enabled) this.#writes.add(logId * STEPS + Step.durable, 0, from, end, nowMicros, by)
   }
 
   /** Records that the transaction which began at `from` no longer holds back the offsets up to `end`. */

@@ -127,7 +127,7 @@ export class Recorder {
   readonly metadata = new MetadataHistory()
   readonly work: WorkHistory
   readonly startedMicros = monotonicMicros()
-  readonly passages = new Passages()
+  readonly passages: Passages = new Passages(this)
   readonly #commits = new CommitHistory()
   readonly #pauses: Pauses
   readonly #acknowledgments = new Acknowledgments()

@@ -89,6 +89,7 @@ function consumerFacts(machine: GroupMachine, groupId: string, query: GroupQuery
     isDone: committed > offset,
     commit: passing ? { ...boundsOf(passing, offset, toMs), isFirst: passing.from === NO_COMMIT } : null,
     earlierMs: earlierMicros === undefined ? null : toMs(earlierMicros),
+    movedMs: rows[0] === undefined ? null : toMs(rows[0].firstMicros),
     offsetThen: offsetThen < 0 ? null : offsetThen,
     clients: clientsOf(group, tenure?.memberId, rows.toReversed()),
     periods: periodsOf(machine, groupId, query, sinceMs).filter((period) =>
@@ -109,6 +110,7 @@ function shareFacts(machine: GroupMachine, groupId: string, query: GroupQuery, s
     isDone,
     commit: null,
     earlierMs: null,
+    movedMs: null,
     // The start offset only rises, so it was at most this.
     offsetThen: isDone || startOffsetOf(state) < 0 ? null : startOffsetOf(state),
     clients: [],

@@ -120,8 +120,14 @@ const wayOf = Effect.fnUntraced(function* (
   const isVisible = (name: string): boolean => name === (group ?? name) && allows(onGroup("DESCRIBE", name))
   if (group !== undefined && !groups.some((one) => isVisible(one.group)))
     gaps.push(`No node reports an offset or a member of group ${group} in this partition.`)
+  // A group may have fetched and committed the record since the logs were asked. Its commit must not lack that fetch.
+  const later = groups.some(({ isDone }) => isDone) ? yield* nodes.ask("WayInLog", { topicId, partition, offset }) : []
+  const current = logs.map((log) => {
+    const { fetches, acknowledgments } = later.find(({ node }) => node === log.node) ?? log
+    return { ...log, fetches, acknowledgments }
+  })
   const allGaps = [...nodes.problems.values(), ...gaps]
-  return assembleWay({ ...sources, topic, partition, transaction, groups, isVisible, gaps: allGaps })
+  return assembleWay({ ...sources, logs: current, topic, partition, transaction, groups, isVisible, gaps: allGaps })
 })
 
 /** Separate connections keep a slow or throttled fetch from delaying other admin calls. */

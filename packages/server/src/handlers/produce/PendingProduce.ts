@@ -253,8 +253,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
   }
 
   copied(append: Append): void {
-    const { recorder } = this.#services
-    if (append.address >= 0 && recorder.enabled) recorder.passages.stored(this.#request, append)
+    if (append.address >= 0) this.#services.recorder.passages.stored(this.#request, append)
     this.#request.release()
     // With acks=0, an append is complete once it is in the log's memory. No further callback follows.
     if (this.#acks === 0 && append.address >= 0) this.appended(append, ErrorCode.NONE)
