@@ -3,6 +3,7 @@ import type { Way } from "@chronik-effect/core/admin/WayRpcs.ts"
 import { searchText, TRACE_ID_RULE, traceIdIn, wayView } from "@chronik-effect/core/admin/WayText.ts"
 import { useState } from "preact/hooks"
 import { useCall } from "../api/Hooks.ts"
+import { formatTime } from "../model/Format.ts"
 import { goTo, hrefOf, type Route, recordHref } from "../model/Route.ts"
 import { Choice, Search } from "../parts/Fields.tsx"
 import { Findings, Problem, Waiting } from "../parts/Notes.tsx"
@@ -17,12 +18,14 @@ const HOURS = [
 ] as const
 type Hours = (typeof HOURS)[number][0]
 
+const dateText = (ms: number): string => formatTime(ms, true)
+
 const Gaps = ({ gaps }: { readonly gaps: ReadonlyArray<string> }) => (
   <Findings findings={gaps.map((message) => ({ message }))} />
 )
 
 function WaySection({ way }: { readonly way: Way }) {
-  const { title, origin, rows, waits } = wayView(way)
+  const { title, origin, rows, waits } = wayView(way, dateText)
   const traceId = traceIdIn(way.traceparent ?? "")
   return (
     <section aria-label={title}>
@@ -78,7 +81,7 @@ function OfTrace({ traceId }: { readonly traceId: string }) {
         <Reload onClick={refresh} />
       </p>
       <Problem error={error} />
-      {value === undefined ? error === undefined && <Waiting /> : <p>{searchText(value)}</p>}
+      {value === undefined ? error === undefined && <Waiting /> : <p>{searchText(value, dateText)}</p>}
       <Gaps gaps={value?.gaps ?? []} />
       {value?.ways.map((way) => (
         <WaySection key={`${way.topic} ${way.partition} ${way.offset}`} way={way} />

@@ -111,7 +111,9 @@ function backlogText(offset: number, { offsetThen, movedMs, shareGroup }: GroupF
 function waitsOf({ offset, durable, readable }: Sources, group: GroupFacts, progress: Progress): Array<WayWait> {
   const { fetched, committed, fetch } = progress
   // Only a read_uncommitted consumer gets a record before it is readable.
-  const isEarly = fetched.latestMs !== null && fetched.latestMs < (readable.earliestMs ?? Number.POSITIVE_INFINITY)
+  const isEarly =
+    fetched.latestMs !== null &&
+    (readable.earliestMs === null || (fetched.node === readable.node && fetched.latestMs < readable.earliestMs))
   const start = isEarly ? durable : readable
   const isPending = committed.state === "pending"
   const [fromMs, toMs] = [start.latestMs, isPending ? group.nowMs : committed.earliestMs]

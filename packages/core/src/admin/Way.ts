@@ -77,6 +77,9 @@ function stateOf(sources: LogSources): Way["state"] {
   return offset >= leader.stableOffset ? "held" : "readable"
 }
 
+/** A node's times are off by up to this much from its own wall clock. */
+const AHEAD_MS_MIN = 20
+
 const UNREAD: Readonly<Record<string, string>> = {
   deleted: "the record is deleted",
   removed: "the log no longer has a record at this offset",
@@ -89,7 +92,7 @@ function createdOf(sources: LogSources, stored: WayTime): WayTime {
   if (record.isMarker) return timeless("unknown", "a transaction marker has no producer's timestamp")
   if (record.isLogAppendTime) return timeless("unknown", "LogAppendTime has replaced the producer's timestamp")
   if (record.timestampMs < 0) return timeless("unknown", "the record has no timestamp")
-  const isAhead = stored.latestMs !== null && record.timestampMs > stored.latestMs + 1
+  const isAhead = stored.latestMs !== null && record.timestampMs > stored.latestMs + AHEAD_MS_MIN
   const note = `its timestamp, by the producer's clock${isAhead ? ", which is later than the leader's" : ""}`
   return passed({ earliestMs: record.timestampMs, latestMs: record.timestampMs }, null, note)
 }

@@ -19,8 +19,8 @@ export function traceIdIn(text: string): string | undefined {
 export const placeText = ({ topic, partition, offset }: Pick<Way, "topic" | "partition" | "offset">): string =>
   `${topic}:${partition}:${offset}`
 
-/** A client chooses a timestamp, which may be beyond the range of dates. */
-const dateText = (ms: number): string => new Date(ms).toJSON() ?? `timestamp ${ms}`
+/** Formats a time of day. It gets any timestamp that a client has chosen. */
+type DateText = (ms: number) => string
 
 const STATES: Readonly<Record<string, string>> = {
   uncommitted: "is not durable yet",
@@ -62,7 +62,7 @@ export interface WayView {
   readonly waits: ReadonlyArray<string>
 }
 
-export function wayView(way: Way): WayView {
+export function wayView(way: Way, dateText: DateText): WayView {
   const steps = [
     ...(["created", "stored", "durable", "readable"] as const).map((step) => ({ step, group: null, at: way[step] })),
     ...way.groups.flatMap(({ group, fetched, committed }) => [
@@ -90,7 +90,10 @@ export function wayView(way: Way): WayView {
 }
 
 /** Says what a search for a trace id has found, and where it has looked. */
-export const searchText = ({ traceId, ways, searched }: typeof TraceWays.successSchema.Type): string =>
+export const searchText = (
+  { traceId, ways, searched }: typeof TraceWays.successSchema.Type,
+  dateText: DateText
+): string =>
   `Found ${ways.length === 0 ? "no record" : plural(ways.length, "record")} of trace ${traceId}. ` +
   `Searched ${sizeText(searched.bytes)} in ${plural(searched.topics, "topic")}, ` +
   `and no record with a timestamp before ${dateText(searched.fromMs)}.`

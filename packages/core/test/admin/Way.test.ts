@@ -1,6 +1,6 @@
 import { assembleWay, type StoredRecord, type WaySources } from "@chronik-effect/core/admin/Way.ts"
 import type { GroupFacts, LogFacts, Served } from "@chronik-effect/core/admin/WayFacts.ts"
-import type { WayWait } from "@chronik-effect/core/admin/WayRpcs.ts"
+import type { Way, WayWait } from "@chronik-effect/core/admin/WayRpcs.ts"
 import { traceIdIn, wayView } from "@chronik-effect/core/admin/WayText.ts"
 import { describe, expect, it } from "vitest"
 
@@ -44,15 +44,16 @@ const way = (more: Partial<WaySources> = {}) =>
     ...{ transaction: undefined, groups: [group()], isVisible: () => true },
     ...more
   })
+const viewOf = (found: Way) => wayView(found, String)
 const causes = (waits: ReadonlyArray<WayWait>) =>
   waits.filter(({ durationMs }) => durationMs !== 0).map(({ cause, durationMs }) => `${cause} ${durationMs}`)
-const times = (more: Partial<WaySources>) => wayView(way(more)).rows.map(({ time }) => time)
+const times = (more: Partial<WaySources>) => viewOf(way(more)).rows.map(({ time }) => time)
 const groupCauses = (logFacts: Partial<LogFacts>, groupFacts: Partial<GroupFacts>) =>
   causes(way({ logs: [log(logFacts)], groups: [group(groupFacts)] }).groups[0]!.waits)
 
 describe("until a record is readable", () => {
   it("names the longest wait first, and the client's clock", () => {
-    const view = wayView(way())
+    const view = viewOf(way())
     expect(view.waits[0]).toMatch(/^Waited 3.00 s for the producer/)
     expect(view.waits).toContain("Waited 10.0 ms for a replica: node 2 completed the quorum.")
     expect(view.rows[0]).toMatchObject({ step: "created", note: expect.stringContaining("producer's clock") })
@@ -73,21 +74,21 @@ describe("until a record is readable", () => {
   ])("has no wait for the producer if the timestamp %s", (_, record, note) => {
     const found = way({ record: { ...RECORD, ...record } })
     expect([causes(found.waits), found.created.note]).toEqual([["replica 10"], expect.stringContaining(note)])
-    expect(wayView(found).origin).toMatch(/^Times count from/)
+    expect(viewOf(found).origin).toMatch(/^Times count from/)
   })
 
   it("names the replicas that an uncommitted record lacks", () => {
     const logs = [log({ durable: null, fetches: [], leader: { ...LEADER, highWatermark: 26, lacking: [2, 3] } })]
     const found = way({ logs, record: undefined, groups: [group(PENDING)] })
     expect(found).toMatchObject({ state: "uncommitted", groups: [{ fetched: { state: "pending" }, waits: [] }] })
-    expect(wayView(found).waits).toEqual(["Waited 56.00 s so far for a replica: no acknowledgment from nodes 2, 3."])
+    expect(viewOf(found).waits).toEqual(["Waited 56.00 s so far for a replica: no acknowledgment from nodes 2, 3."])
   })
 
   it("names another producer's transaction, and starts a group's wait after it", () => {
     const logs = [log({ stable: { ...at(14_010), firstOffset: 20 }, fetches: [served(14_020)] })]
     const transaction = { producerId: 7, transactionalId: "importer" }
     const found = way({ logs, transaction, groups: [group(committedAt(14_030))] })
-    expect(wayView(found).waits[0]).toBe(
+    expect(viewOf(found).waits[0]).toBe(
       'Waited 10.00 s for the transaction "importer", which began earlier in the partition.'
     )
     expect(causes(found.groups[0]!.waits)).toEqual(["consumer 10", "consumer 10"])
@@ -119,13 +120,13 @@ describe("until a record is readable", () => {
     const sources = { logs: [log({ ...FORGOTTEN, leader: { ...LEADER, ...leader } })], silentNodes }
     expect(times(sources).slice(1, 5)).toEqual(["time unknown", "at most +4.00 s", "time unknown", "unknown"])
     expect(way(sources).stored.note).toContain(reason)
-    expect(wayView(way(sources)).waits).toEqual([])
+    expect(viewOf(way(sources)).waits).toEqual([])
   })
 
   it("shows bounds as bounds", () => {
     const logs = [log({ stored: [{ ...at(3_500, 4_000), leaderEpoch: 3, heldMs: 0 }] })]
     expect(times({ logs })[1]).toBe("between +2.50 s and +3.00 s")
-    expect(wayView(way({ logs })).waits[0]).toMatch(/^Waited at least 2.50 s for the producer/)
+    expect(viewOf(way({ logs })).waits[0]).toMatch(/^Waited at least 2.50 s for the producer/)
   })
 })
 

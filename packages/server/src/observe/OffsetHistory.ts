@@ -86,10 +86,13 @@ class Level<Subject> {
 export class OffsetHistory<Subject> {
   readonly #row = new Float64Array(COLUMNS)
   #first: Level<Subject> | undefined
+  /** The number of calls of `add`. */
+  additions = 0
 
   /** The parameters are positional, because an object would be allocated for each request. */
   add(key: number, who: number, from: number, end: number, atMicros: number, detail: number, subject?: Subject): void {
     const row = this.#row
+    this.additions++
     row[KEY] = key
     row[WHO] = who
     row[FROM] = from

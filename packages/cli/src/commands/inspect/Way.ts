@@ -11,8 +11,11 @@ import { renderTable } from "../../render/table.ts"
 const REQUEST_FLAGS = "slowest last failed follow in-flight api client slower-than node-timeout one-node".split(" ")
 const COLUMNS = ["STEP", "GROUP", "TIME", "NOTE"].map((title) => ({ title }))
 
+/** A timestamp may be beyond the range of dates. */
+const dateText = (ms: number): string => new Date(ms).toJSON() ?? `timestamp ${ms}`
+
 function printWay(way: Way): void {
-  const { title, origin, rows, waits } = wayView(way)
+  const { title, origin, rows, waits } = wayView(way, dateText)
   const cells = rows.map(({ step, group, time, note }) => [step, group ?? "-", time, note])
   print([stdout.paint("bold", title), ...waits, "", ...renderTable(COLUMNS, cells), origin])
   if (way.traceparent !== null) print(`traceparent: ${way.traceparent}`)
@@ -41,7 +44,7 @@ function printTrace(parsed: Parsed, text: string, group: string | undefined): Pr
       printWay(way)
       print("")
     }
-    print(searchText(found))
+    print(searchText(found, dateText))
     for (const gap of found.gaps) warn(gap)
   })
 }

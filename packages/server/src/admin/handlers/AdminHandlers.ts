@@ -13,7 +13,6 @@ import { makeInternalClient } from "../caller/InternalClient.ts"
 import { type Allows, allowsOf } from "../caller/Permissions.ts"
 import { inFlightHandlers } from "../traces/InFlight.ts"
 import { traceHandlers } from "../traces/TraceHandlers.ts"
-import { wayHandlers } from "../way/WayHandlers.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
 import { allowedCallHandlers } from "./AllowedCalls.ts"
 import { archiveHandlers } from "./ArchiveHandlers.ts"
@@ -40,6 +39,7 @@ import { tokenHandlers } from "./TokenHandlers.ts"
 import { topicHandlers } from "./TopicHandlers.ts"
 import { transactionHandlers } from "./TransactionHandlers.ts"
 import { upgradeHandlers } from "./UpgradeHandlers.ts"
+import { wayHandlers } from "./WayHandlers.ts"
 
 /** Returns the handlers for a user, or for the node. Whatever bypasses `kafka` and `registry` must ask `allows`. */
 export const handlersFor = Effect.fnUntraced(function* (

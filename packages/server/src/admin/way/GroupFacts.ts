@@ -121,14 +121,14 @@ function shareFacts(machine: GroupMachine, groupId: string, query: GroupQuery, s
 /** Passes the facts of each group that has an offset or a member in the partition to `add`, one group per step. */
 export function* groupFactsIn(
   machine: GroupMachine,
-  query: GroupQuery,
+  queryNow: () => GroupQuery,
   add: (facts: GroupFacts) => void
 ): Work<object> {
-  const { node, nowMs } = query
-  const sinceMs = query.toMs(Math.max(watchedSinceMicros(machine), query.forgottenMicros))
   yield* visiting(machine.groupIds(), (group) => {
+    const query = queryNow()
+    const sinceMs = query.toMs(Math.max(watchedSinceMicros(machine), query.forgottenMicros))
     const facts = (machine.groups.has(group) ? consumerFacts : shareFacts)(machine, group, query, sinceMs)
-    if (facts !== undefined) add({ group, node, nowMs, sinceMs, ...facts })
+    if (facts !== undefined) add({ group, node: query.node, nowMs: query.nowMs, sinceMs, ...facts })
   })
   return {}
 }

@@ -18,6 +18,8 @@ import { boundsOf, type GroupQuery, groupFactsIn, type ToMs } from "./GroupFacts
 /** The limits of one node's response. */
 const FETCHES_MAX = 500
 export const GROUPS_MAX = 200
+/** A smaller change between the wall clock and the monotonic one comes from reading them. */
+const CLOCK_SLACK_MS = 20
 
 type Row = Passage<Reader>
 
@@ -81,15 +83,24 @@ function historyOf(
   }
 }
 
+/** The wall clock has whole milliseconds. A new distance to it for each call would reorder times that are closer. */
+function makeClocks(clock: Clock.Clock): () => { readonly nowMs: number; readonly toMs: ToMs } {
+  let keptMs = 0
+  return () => {
+    const monotonicMs = monotonicMicros() / 1_000
+    const measuredMs = clock.currentTimeMillisUnsafe() - monotonicMs
+    if (Math.abs(measuredMs - keptMs) > CLOCK_SLACK_MS) keptMs = measuredMs
+    const distanceMs = keptMs
+    return { nowMs: distanceMs + monotonicMs, toMs: (micros) => distanceMs + micros / 1_000 }
+  }
+}
+
 export const makeOwnWay = Effect.gen(function* () {
   const { nodeId: node } = yield* NodeConfig
   const { image } = yield* MetadataStore
   const { passages } = yield* FlightRecorder
   const [partitions, coordinator, clock] = [yield* Partitions, yield* GroupCoordinator, yield* Clock.Clock]
-  const clocks = (): { readonly nowMs: number; readonly toMs: ToMs } => {
-    const [nowMs, nowMicros] = [clock.currentTimeMillisUnsafe(), monotonicMicros()]
-    return { nowMs, toMs: (micros) => nowMs - (nowMicros - micros) / 1_000 }
-  }
+  const clocks = makeClocks(clock)
   const logFacts = ({ topicId, partition, offset }: PayloadOf<"WayInLog">): LogFacts => {
     const { nowMs, toMs } = clocks()
     const { logId = -1, replicas = [] } = image().topicById(topicId)?.partitions[partition] ?? {}
@@ -108,13 +119,17 @@ export const makeOwnWay = Effect.gen(function* () {
     asked: PayloadOf<"WayInGroups">
   ): Effect.fn.Return<SuccessOf<"WayInGroups">> {
     const history = passages.groups
-    const query: GroupQuery = {
-      ...asked,
-      ...clocks(),
-      node,
-      commits: Map.groupBy(history.of(commitsKey(asked.topicId, asked.partition)), ({ who }) => who),
-      phases: Map.groupBy(history.of(PHASES), ({ who }) => who),
-      forgottenMicros: history.forgottenMicros
+    const { toMs } = clocks()
+    let known: { readonly additions: number; readonly query: GroupQuery } | undefined
+    // Groups commit between the steps of a scan, and a group's rows must not be older than its state.
+    const query = (): GroupQuery => {
+      const { additions, forgottenMicros } = history
+      if (known?.additions === additions) return known.query
+      const commits = Map.groupBy(history.of(commitsKey(asked.topicId, asked.partition)), ({ who }) => who)
+      const phases = Map.groupBy(history.of(PHASES), ({ who }) => who)
+      const nowMs = toMs(monotonicMicros())
+      known = { additions, query: { ...asked, node, nowMs, toMs, commits, phases, forgottenMicros } }
+      return known.query
     }
     const groups: Array<GroupFacts> = []
     let [hasMore, isPartial] = [false, false]

@@ -136,10 +136,8 @@ export const makeShareHandler = Effect.fnUntraced(function* <
       request.handling = handling
       const body = codecOf(api.request, request.apiVersion).decode(bodyOf(request))
       handle(request, body, handling).pipe(
-        Effect.map((result) => {
-          notePassages(request, body, result)
-          return respond(request, result, handling.polledMicros)
-        }),
+        Effect.tap((result) => Effect.sync(() => notePassages(request, body, result))),
+        Effect.map((result) => respond(request, result, handling.polledMicros)),
         Effect.catchCause((cause) => {
           request.close(`the ${api.name} handler failed because of a bug in the broker; please report it`)
           return Effect.logError(`The ${api.name} handler failed: ${Cause.pretty(cause)}`)

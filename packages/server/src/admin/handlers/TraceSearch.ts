@@ -12,8 +12,8 @@ import { firstOf, plural } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
-import { RecordSearch } from "../handlers/RecordSearch.ts"
-import { READ_UNCOMMITTED, type RecordPlace, traceparentsIn } from "./StoredRecords.ts"
+import { READ_UNCOMMITTED, type RecordPlace, traceparentsIn } from "../way/StoredRecords.ts"
+import { RecordSearch } from "./RecordSearch.ts"
 
 const SEARCH_MS = 10_000
 const BYTES_MAX = 256 * 1024 * 1024

@@ -18,10 +18,10 @@ import { NodeConfig } from "../../config/NodeConfig.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
 import type { Allows } from "../caller/Permissions.ts"
-import type { streamLimit } from "../handlers/RecordHandlers.ts"
 import { type CallNode, FOLLOWER_TIMEOUT_MS, makeCallNode } from "../traces/OtherNodes.ts"
-import { GROUPS_MAX, makeOwnWay } from "./OwnWay.ts"
-import { type RecordPlace, readStored } from "./StoredRecords.ts"
+import { GROUPS_MAX, makeOwnWay } from "../way/OwnWay.ts"
+import { type RecordPlace, readStored } from "../way/StoredRecords.ts"
+import type { streamLimit } from "./RecordHandlers.ts"
 import { TraceSearch } from "./TraceSearch.ts"
 
 const SINCE_MS = 3_600_000
