@@ -10,6 +10,7 @@ const ONE_PARTITION = {
   "client/consume/LagTimes.ts": "follows a shared fetch that had no whole batch",
   "client/consume/RangePages.ts": "follows a shared fetch that did not move a range",
   "client/consume/RangeWalk.ts": "each step depends on the records of the last",
+  "server/admin/way/StoredRecords.ts": "reads one record",
   "server/registry/SchemaLog.ts": "its topic has one partition",
   "testkit/operations/Ranges.ts": "counts a backlog in the process that stores it",
   "transfer/backup/FetchBatches.ts":
