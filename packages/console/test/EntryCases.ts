@@ -51,6 +51,22 @@ async function movesFocusAtEnter(tab: SecuredTab): Promise<void> {
   expect(await stored(tab, "typed")).toMatchObject([{ key: "k", value: "v" }])
 }
 
+async function reportsLostResponse(tab: SecuredTab): Promise<void> {
+  const { page } = tab
+  onTestFinished(() => page.unrouteAll())
+  await page.route(/api\/(Produce|ResendRecord)$/, (route) => route.fetch().then(() => route.abort()))
+  const uncertain = [expect.stringMatching(/may or may not have been made\. Check that before you try again\.$/)]
+  await openProduce(tab, "unsure")
+  await tab.submit.click()
+  await tab.expectTexts("dialog .problem", uncertain)
+  await tab.click("Close")
+  await page.locator(".records li > button").click()
+  await tab.click("Resend")
+  await tab.submit.click()
+  await tab.expectTexts("dialog .problem", uncertain)
+  expect(await stored(tab, "unsure")).toHaveLength(2)
+}
+
 async function fitsLowWindow(tab: SecuredTab): Promise<void> {
   const { page } = tab
   const before = page.viewportSize()!
@@ -149,6 +165,7 @@ export function entryCases(tab: () => SecuredTab): void {
   it("reads a header as NAME=VALUE, as the command does", () => readsHeaders(tab()))
   it("reads a new topic's configs as NAME=VALUE, as the command does", () => readsConfigs(tab()))
   it("moves on from the key at Enter, and writes no record", () => movesFocusAtEnter(tab()))
+  it("says that a record may have been produced or resent if the response is lost", () => reportsLostResponse(tab()))
   it("keeps Send and its result in view in a low window", () => fitsLowWindow(tab()))
   it("says that an offset must be a whole number", () => rejectsFraction(tab()))
   it("explains that a compacted topic's records cannot be deleted, and offers no way on", () =>

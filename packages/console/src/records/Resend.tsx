@@ -1,7 +1,7 @@
 /** The buttons and the dialog that append a copy of a record, or a tombstone for its key. */
 import { useState } from "preact/hooks"
-import { CallError, call, type Success } from "../api/Calls.ts"
-import { errorOf, useAction } from "../api/Hooks.ts"
+import { call, type Success } from "../api/Calls.ts"
+import { useAction } from "../api/Hooks.ts"
 import { count } from "../model/Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { isInternal } from "../parts/Internal.tsx"
@@ -22,8 +22,6 @@ interface Props extends Resending {
 }
 
 const KEY_LENGTH = 200
-const NO_RESPONSE =
-  "The node did not respond, so the record may or may not have been written. Check the partition before you try again."
 
 export function ResendButtons(props: Props) {
   const [open, setOpen] = useState<"copy" | "tombstone">()
@@ -92,13 +90,7 @@ function Resend(props: Props & { readonly tombstone: boolean; readonly onClose: 
   const { topic, partition, offset } = record
   const [done, setDone] = useState<Success<"ResendRecord">>()
   const { busy, error, run } = useAction()
-  const send = async () => {
-    try {
-      setDone(await call("ResendRecord", { topic, topicId, partition, offset, tombstone }))
-    } catch (failure) {
-      throw errorOf(failure).tag === "Gone" ? new CallError("Gone", NO_RESPONSE) : failure
-    }
-  }
+  const send = async () => setDone(await call("ResendRecord", { topic, topicId, partition, offset, tombstone }))
   const effect = { record, isCompacted: props.cleanupPolicy?.includes("compact") }
   return (
     <Dialog
