@@ -34,6 +34,17 @@ it("finds the largest topic and lag beyond the first page, and names a missing n
   const sortBy = (name: string) => page.getByRole("button", { name, exact: true }).click()
   const firstRow = (name: RegExp) => page.locator("tbody tr:first-child").and(page.getByRole("row", { name })).waitFor()
   await page.getByText("These figures cover all 3 nodes.").waitFor()
+  const clients = page.getByRole("region", { name: "Busiest clients" })
+  await admin.createTopic({ topic: "busy" })
+  await expect
+    .poll(
+      async () => {
+        await admin.produce({ topic: "busy", records: [{ value: "x" }] })
+        return clients.innerText()
+      },
+      { timeout: 60_000 }
+    )
+    .toMatch(/\tbusy\t/)
   await page.getByText("limits reassignments and rebuilds to 9000000").waitFor()
   expect(await page.locator("nav ul").innerText()).not.toMatch(/\d/)
   await open("Groups")
@@ -57,4 +68,7 @@ it("finds the largest topic and lag beyond the first page, and names a missing n
   await page.getByText(/wide-\d: The state is unknown, because no leader/).waitFor()
   await open("Cluster")
   await page.getByText("These figures cover only 2 of 3 nodes. Node 3").waitFor()
+  await clients.getByText("This list covers only 2 of 3 nodes. Node 3").waitFor()
+  await page.getByText("This list lacks the events of node 3.").waitFor()
+  await page.locator(".events").getByText("Node 3 is down.").waitFor()
 })

@@ -14,6 +14,7 @@ import { Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { ClusterTiming } from "./actor/ClusterTiming.ts"
 import { supervise } from "./actor/Supervisor.ts"
 import { WallClock } from "./actor/WallClock.ts"
+import { serveViews } from "./admin/nodes/ViewCalls.ts"
 import { serveTraces } from "./admin/traces/TraceCalls.ts"
 import { serveWays } from "./admin/way/OwnWay.ts"
 import { Archive } from "./archive/service/Archive.ts"
@@ -309,6 +310,7 @@ const PeerServices = Layer.effectDiscard(
     yield* serveTraces
     yield* serveWays
     yield* serveRebuildPlans
+    yield* serveViews
   })
 )
 

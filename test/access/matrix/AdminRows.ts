@@ -187,6 +187,7 @@ const CALL_ROWS: ReadonlyArray<AdminRow> = [
   rows("RecordWay", [...DESCRIBE, "READ topic"], RECORD, topic({ partition: 0, offset: 0 })),
   rows("TraceWays", [...DESCRIBE, "READ topic"], RECORD, topic({ traceId: "4bf92f3577b34da6a3ce929d0e0e4736" })),
   rows("Events", DESCRIBE, [], () => ({ follow: false })),
+  rows(["ClusterEvents", "ClusterFibers", "ClusterMetrics", "ClusterLoad"], DESCRIBE),
   rows("DevOrder", ALTER, [], () => ({ node: 1, action: "kill" }), { allowed: "Only the nodes of" })
 ].flat()
 

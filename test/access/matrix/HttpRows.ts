@@ -123,6 +123,7 @@ export const ADMIN_READS: ReadonlyArray<string> = `
   CheckTransactions
   TestAcl DelegationTokens Quotas DiskUsage Features Producers Records SchemaRegistry Subjects Subject SchemaVersion
   SchemaById Traces FollowTraces ClusterTraces FollowClusterTraces RecordRanges ScanRecords RecordWay TraceWays
+  ClusterEvents ClusterFibers ClusterMetrics ClusterLoad
   InFlight ReplicaWrites Events Fibers Metrics Throughput AllowedCalls DevNodes Jobs`.match(/\w+/g)!
 
 export const ADMIN_POSTS: ReadonlyArray<string> = `

@@ -70,6 +70,7 @@ export type AdminMethod<Name extends keyof Calls, Extra, Returned> = Name extend
   | "followClusterTraces"
   | "inFlight"
   | "events"
+  | "clusterEvents"
   ? <const Text extends string = string>(request?: WithText<AdminRequests[Name], Text> & Extra) => Returned
   : Name extends "records"
     ? (request: AdminRequests[Name] & WithFindings & Extra) => Returned

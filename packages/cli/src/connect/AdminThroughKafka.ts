@@ -47,9 +47,15 @@ async function routeTo(parsed: Parsed, cluster: Cluster, way: Way): Promise<Admi
   const access = await accessOf(parsed)
   const [credentials, secret] = await credentialsOf(parsed, access, way)
   const clients = openClients(access.tls)
+  const find = () => findAdminPort(parsed, cluster, clients, { usesTls: access.tls !== undefined, secret })
+  const findAgain = () =>
+    find().catch((error: unknown) => {
+      if (error instanceof CliFailure) return undefined
+      throw error
+    })
   try {
-    const address = await findAdminPort(parsed, cluster, clients, { usesTls: access.tls !== undefined, secret })
-    return { clients, options: { address, ...credentials }, address: address.replace(/^http:\/\//, "") }
+    const address = await find()
+    return { clients, findAgain, options: { address, ...credentials }, address: address.replace(/^http:\/\//, "") }
   } catch (error) {
     await clients.close()
     throw error

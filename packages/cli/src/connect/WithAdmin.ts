@@ -23,6 +23,8 @@ export interface AdminTarget {
   readonly admin: AdminApi
   readonly testing: TestingApi
   readonly address: string
+  /** Returns a client for a node that responds, if the command has found the cluster's admin ports. Otherwise `admin`. */
+  readonly reconnect: () => Promise<AdminApi>
 }
 
 const textOf = (parsed: Parsed, flag: string, variable: string): string | undefined =>
@@ -86,6 +88,8 @@ export interface AdminUse {
 export interface AdminRoute {
   readonly clients: NodeClients
   readonly options: AdminOptions
+  /** Returns the URL of an admin port that responds now, if there is one. */
+  readonly findAgain?: () => Promise<string | undefined>
   readonly address: string
 }
 
@@ -143,7 +147,12 @@ export async function withAdmin(
   })
   try {
     const options = { ...route.options, timeoutMs }
-    await run({ admin: clients.connect(options), testing: clients.connectTesting(options), address })
+    const admin = clients.connect(options)
+    const reconnect = async (): Promise<AdminApi> => {
+      const found = await route.findAgain?.()
+      return found === undefined ? admin : clients.connect({ ...options, address: found })
+    }
+    await run({ admin, testing: clients.connectTesting(options), address, reconnect })
     return 0
   } catch (error) {
     throw isAdminError(error) ? new CliFailure(message(error, address, login), EXIT_FAILED, { cause: error }) : error

@@ -3,21 +3,22 @@
 import { type May, useAllowed } from "../api/Allowed.ts"
 import type { Success } from "../api/Calls.ts"
 import { useOldData } from "../api/Freshness.ts"
-import { useCall, useCallIf, useItems } from "../api/Hooks.ts"
-import { bytes, count, formatTime, plural } from "../model/Format.ts"
+import { useCall, useCallIf } from "../api/Hooks.ts"
+import { bytes, count, plural } from "../model/Format.ts"
 import { lacksController, type NodeState, nodeStateOf } from "../model/NodeStates.ts"
 import { hrefOf } from "../model/Route.ts"
 import { Archive } from "../parts/Archive.tsx"
+import { ClientLoad } from "../parts/ClientLoad.tsx"
 import { Conditions } from "../parts/Conditions.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { NodeActions } from "../parts/NodeActions.tsx"
-import { Empty, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
+import { Problem, Unloaded } from "../parts/Notes.tsx"
 import { useOrder } from "../parts/Order.ts"
+import { RecentEvents } from "../parts/RecentEvents.tsx"
 import { Table } from "../parts/Table.tsx"
 import { Throughput } from "../parts/Throughput.tsx"
 
 const POLL_MS = 2_000
-const EVENTS = 100
 
 type ClusterView = Success<"Cluster">
 
@@ -77,6 +78,7 @@ export function ClusterPage() {
       <Nodes view={value} status={status} may={may} />
       {value.trouble.length > 0 && <UnhealthyPartitions view={value} />}
       {value.archive?.status && <Archive status={value.archive.status} />}
+      {may("Throughput") && <ClientLoad />}
       {may("Events") && <RecentEvents />}
       {may("Events") === false && (
         <p class="soft">To see throughput and events, you need the permission "describe" on the cluster.</p>
@@ -190,32 +192,6 @@ function UnhealthyPartitions({ view: { trouble, troubleLeftOut } }: { readonly v
           {plural(internal.length, "partition of an internal topic is", "partitions of internal topics are")} unhealthy
           {rejecting > 0 && `, and ${plural(rejecting, "rejects", "reject")} writes`}.
         </p>
-      )}
-    </section>
-  )
-}
-
-const EVENTS_POLL_MS = 1_000
-
-function RecentEvents() {
-  const { value: items, error } = useItems("Events", { last: EVENTS, follow: false }, EVENTS_POLL_MS)
-  return (
-    <section>
-      <h2>Events</h2>
-      <Problem error={error} />
-      {items === undefined ? (
-        error === undefined && <Waiting />
-      ) : items.length === 0 ? (
-        <Empty>No events yet. Elections, rebalances, slow requests and restarts appear here as they happen.</Empty>
-      ) : (
-        <ol class="events">
-          {items.toReversed().map((event) => (
-            <li key={event.id}>
-              <time>{formatTime(event.atMs)}</time>
-              <span>{event.text}</span>
-            </li>
-          ))}
-        </ol>
       )}
     </section>
   )

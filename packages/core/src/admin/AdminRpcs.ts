@@ -62,6 +62,7 @@ import {
   Transactions
 } from "./TransactionRpcs.ts"
 import { RecordWay, TraceWays } from "./WayRpcs.ts"
+import { ClusterEvents, ClusterFibers, ClusterLoad, ClusterMetrics } from "./WholeClusterRpcs.ts"
 
 /** The read-only calls. These may also be made with GET. */
 export class AdminViews extends RpcGroup.make(
@@ -106,6 +107,10 @@ export class AdminViews extends RpcGroup.make(
   Fibers,
   Metrics,
   Throughput,
+  ClusterEvents,
+  ClusterFibers,
+  ClusterMetrics,
+  ClusterLoad,
   AllowedCalls,
   DevNodes
 ) {}

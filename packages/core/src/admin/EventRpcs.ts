@@ -56,19 +56,21 @@ export const ClusterEvent = Schema.Struct({
   subject: Schema.optional(Schema.Int),
   fiber: Schema.optional(Schema.String),
   api: Schema.optional(ApiName),
-  durationMs: Schema.optional(Schema.Number)
+  durationMs: Schema.optional(Schema.Number),
+  /** Present if every node reports this event: the end offset of its change in the metadata log. */
+  change: Schema.optional(Schema.Number)
 })
 export type ClusterEvent = typeof ClusterEvent.Type
 
 /**
- * Streams cluster events, such as leader changes and rebalances. `last` is the number of past events to send first
+ * Streams one node's events, such as leader changes and rebalances. `last` is the number of past events to send first
  * (default: 0, at most 1,000). If `follow` is false, the stream ends after those.
  */
 export const Events = Rpc.make("Events", {
   payload: {
     /** Default: all kinds. */
     kinds: Schema.optional(Schema.Array(lenientLiterals(EVENT_KINDS))),
-    /** The number of recent events to send first. Default: 0, at most 1,000. */
+    /** The number of recent events of these kinds to send first. Default: 0, at most 1,000. */
     last: Schema.optional(Schema.Int),
     /** Whether to keep streaming after the recent events. Default: true. */
     follow: Schema.optional(Schema.Boolean)

@@ -1,5 +1,5 @@
 /**
- * Computes a node's load between two snapshots of its metrics: rates, and percentiles for that interval.
+ * Computes the load of nodes between two snapshots of their metrics: rates, and percentiles for that interval.
  *
  * Percentiles are as precise as the histograms, whose buckets are powers of two. Within a bucket, they are interpolated
  * linearly.
@@ -43,6 +43,16 @@ export interface Load {
   readonly cpuShare: number
   readonly memoryBytes: number
 }
+
+/** The metrics that a load is computed from. */
+export const LOAD_METRICS: ReadonlyArray<string> = [
+  ..."in_records_total in_bytes_total out_bytes_total request_errors_total request_duration_seconds".split(" "),
+  ..."connections partitions_led partitions_under_replicated partitions_offline replica_lag_records_max".split(" "),
+  ..."group_lag_records group_lag_unknown_partitions group_lag_records_unnamed".split(" "),
+  ..."wal_sync_seconds event_loop_delay_seconds".split(" ")
+]
+  .map((name) => `chronik_${name}`)
+  .concat("process_cpu_seconds_total", "process_resident_memory_bytes")
 
 const samplesOf = ({ metrics }: MetricsSnapshot, name: string): ReadonlyArray<Sample> =>
   metrics.find((metric) => metric.name === name)?.samples ?? []
@@ -94,19 +104,14 @@ function lagsOf(snapshot: MetricsSnapshot): Load["lags"] {
   })).sort((a, b) => b.records - a.records)
 }
 
+const secondsBetween = (before: MetricsSnapshot, now: MetricsSnapshot): number =>
+  Math.max(0.001, (now.atMs - before.atMs) / 1_000)
+
 export const loadBetween = (before: MetricsSnapshot, now: MetricsSnapshot): Load => {
-  const seconds = Math.max(0.001, (now.atMs - before.atMs) / 1_000)
+  const seconds = secondsBetween(before, now)
   const rate = (name: string) => Math.max(0, sumOf(now, name) - sumOf(before, name)) / seconds
   const grown = (name: string) => samplesOf(now, name).map((sample) => histogramDelta(samplesOf(before, name), sample))
   const ms = (sample: Sample | undefined, share: number) => (sample === undefined ? 0 : 1_000 * quantile(sample, share))
-  const apis = grown("chronik_request_duration_seconds")
-    .filter(({ value }) => value > 0)
-    .map((sample) => ({
-      api: sample.labels.api ?? "",
-      perSecond: sample.value / seconds,
-      p50Ms: ms(sample, 0.5),
-      p99Ms: ms(sample, 0.99)
-    }))
   const [sync] = grown("chronik_wal_sync_seconds")
   const [loop] = grown("chronik_event_loop_delay_seconds")
   return {
@@ -114,7 +119,7 @@ export const loadBetween = (before: MetricsSnapshot, now: MetricsSnapshot): Load
     recordsInPerSecond: rate("chronik_in_records_total"),
     bytesInPerSecond: rate("chronik_in_bytes_total"),
     bytesOutPerSecond: rate("chronik_out_bytes_total"),
-    apis: apis.sort((a, b) => b.perSecond - a.perSecond),
+    apis: apisOf([[before, now]]),
     errorsPerSecond: rate("chronik_request_errors_total"),
     connections: sumOf(now, "chronik_connections"),
     partitionsLed: sumOf(now, "chronik_partitions_led"),
@@ -128,5 +133,61 @@ export const loadBetween = (before: MetricsSnapshot, now: MetricsSnapshot): Load
     syncsPerSecond: (sync?.value ?? 0) / seconds,
     cpuShare: rate("process_cpu_seconds_total"),
     memoryBytes: sumOf(now, "process_resident_memory_bytes")
+  }
+}
+
+type Pair = readonly [before: MetricsSnapshot, now: MetricsSnapshot]
+
+/** Adds up the nodes' histograms of each API, as rates, because the nodes' intervals differ. */
+function apisOf(pairs: ReadonlyArray<Pair>): ReadonlyArray<ApiLoad> {
+  const name = "chronik_request_duration_seconds"
+  const grown = pairs.flatMap(([before, now]) =>
+    samplesOf(now, name).map((sample) => ({
+      ...histogramDelta(samplesOf(before, name), sample),
+      seconds: secondsBetween(before, now)
+    }))
+  )
+  const active = grown.filter(({ value }) => value > 0)
+  return Array.from(
+    Map.groupBy(active, ({ labels }) => labels.api ?? ""),
+    ([api, samples]) => {
+      const rate = (of: (sample: Sample) => number) => samples.reduce((sum, one) => sum + of(one) / one.seconds, 0)
+      const buckets = (samples[0]!.buckets ?? []).map(({ atMost }, i) => ({
+        atMost,
+        count: rate((sample) => sample.buckets?.[i]?.count ?? 0)
+      }))
+      const all = { labels: {}, value: rate(({ value }) => value), buckets }
+      return { api, perSecond: all.value, p50Ms: 1_000 * quantile(all, 0.5), p99Ms: 1_000 * quantile(all, 0.99) }
+    }
+  ).sort((a, b) => b.perSecond - a.perSecond)
+}
+
+/** Returns the total of several nodes. The percentiles of the disk and the event loop are those of the worst node. */
+export function loadOfAll(pairs: ReadonlyArray<Pair>): Load {
+  const loads = pairs.map(([before, now]) => loadBetween(before, now))
+  type Figure = Exclude<keyof Load, "apis" | "lags">
+  const sum = (name: Figure): number => loads.reduce((total, load) => total + load[name], 0)
+  const max = (name: Figure): number => Math.max(0, ...loads.map((load) => load[name]))
+  // While its coordinator moves, two nodes can report a group.
+  const lags = loads.flatMap((load) => load.lags).sort((a, b) => b.records - a.records)
+  return {
+    seconds: max("seconds"),
+    recordsInPerSecond: sum("recordsInPerSecond"),
+    bytesInPerSecond: sum("bytesInPerSecond"),
+    bytesOutPerSecond: sum("bytesOutPerSecond"),
+    apis: apisOf(pairs),
+    errorsPerSecond: sum("errorsPerSecond"),
+    connections: sum("connections"),
+    partitionsLed: sum("partitionsLed"),
+    underReplicated: sum("underReplicated"),
+    offline: sum("offline"),
+    lags: Array.from(Map.groupBy(lags, ({ group }) => group).values(), ([largest]) => largest!),
+    replicaLagRecords: max("replicaLagRecords"),
+    loopDelayP99Ms: max("loopDelayP99Ms"),
+    syncP50Ms: max("syncP50Ms"),
+    syncP99Ms: max("syncP99Ms"),
+    syncsPerSecond: sum("syncsPerSecond"),
+    cpuShare: sum("cpuShare"),
+    memoryBytes: sum("memoryBytes")
   }
 }

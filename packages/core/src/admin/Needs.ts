@@ -153,6 +153,10 @@ const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
   Fibers: inspect,
   Metrics: inspect,
   Throughput: inspect,
+  ClusterEvents: inspect,
+  ClusterFibers: inspect,
+  ClusterMetrics: inspect,
+  ClusterLoad: inspect,
   DevNodes: inspect,
   DevOrder: () => [CONTROL]
 }

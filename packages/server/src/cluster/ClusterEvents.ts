@@ -20,6 +20,8 @@ interface LeaderChange {
   readonly to: number
 }
 
+type Reporter = Pick<EventLog, "add">
+
 const nodeName = (id: number): string => (id < 0 ? "none" : `node ${id}`)
 
 const leaderChangesIn = ({ partitionsChanged }: MetadataDelta, before: MetadataImage): ReadonlyArray<LeaderChange> => {
@@ -34,7 +36,7 @@ const leaderChangesIn = ({ partitionsChanged }: MetadataDelta, before: MetadataI
   return changes
 }
 
-const reportLeaderChanges = (events: EventLog, changes: ReadonlyArray<LeaderChange>): void => {
+const reportLeaderChanges = (events: Reporter, changes: ReadonlyArray<LeaderChange>): void => {
   if (changes.length <= INDIVIDUAL_EVENTS_MAX) {
     for (const { topic, partition, from, to } of changes) {
       const text = `The leader of ${topic}-${partition} changed from ${nodeName(from)} to ${nodeName(to)}.`
@@ -47,7 +49,7 @@ const reportLeaderChanges = (events: EventLog, changes: ReadonlyArray<LeaderChan
   }
 }
 
-const reportNodeChange = (events: EventLog, before: BrokerImage | undefined, now: BrokerImage): void => {
+const reportNodeChange = (events: Reporter, before: BrokerImage | undefined, now: BrokerImage): void => {
   const subject = now.nodeId
   if (before?.incarnation !== now.incarnation) {
     const where = before?.directoryId === now.directoryId ? "" : " on another data directory"
@@ -61,7 +63,7 @@ const reportNodeChange = (events: EventLog, before: BrokerImage | undefined, now
 }
 
 /** Adds an event for each difference between `before` and `now`. */
-const reportChanges = (events: EventLog, delta: MetadataDelta, before: MetadataImage, now: MetadataImage): void => {
+const reportChanges = (events: Reporter, delta: MetadataDelta, before: MetadataImage, now: MetadataImage): void => {
   reportLeaderChanges(events, leaderChangesIn(delta, before))
   if (!delta.brokersChanged) return
   for (const broker of now.brokers.values()) reportNodeChange(events, before.brokers.get(broker.nodeId), broker)
@@ -79,7 +81,8 @@ export const layerClusterEvents = Layer.effectDiscard(
     yield* announceProblems
     let before = metadata.image()
     const unsubscribe = metadata.subscribe((delta, now) => {
-      reportChanges(events, delta, before, now)
+      const add: Reporter["add"] = (kind, text, facts) => events.add(kind, text, { ...facts, change: now.offset })
+      reportChanges({ add }, delta, before, now)
       before = now
     })
     yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))

@@ -180,6 +180,7 @@ const runHandler = (handler: AnyHandler, request: Request, services: Services): 
     const now = monotonicMicros()
     const { calledMicros, returnedMicros, dependency, intendedMicros } = stages
     measures.rejected(request.apiKey, errorCode)
+    measures.requested(request, null, (response as Throttled).throttleTimeMs ?? 0)
     measures.responded(request.apiKey, now - request.receivedAtMicros - intendedMicros)
     recorder.responded(
       request,

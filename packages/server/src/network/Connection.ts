@@ -50,6 +50,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   readonly listener: string
   isOpen = true
   resumedAtMicros = 0
+  load: HandlerConnection["load"] = undefined
   /** Receives the connection's requests: the request handler, or the authenticator in front of it. */
   receive: (request: Request) => void
   frameBytesMax: number

@@ -11,6 +11,7 @@
  * This layer deliberately runs no Effect per request, does not decode bodies, and does not check versions. The handler
  * decides whether an unknown key or version gets a response or closes the connection.
  */
+import type { LoadCursor } from "@chronik-effect/core/quota/ClientLoads.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context } from "effect"
 import type { Lease } from "../io/net/Slabs.ts"
@@ -47,6 +48,8 @@ export interface Connection {
   readonly isOpen: boolean
   /** The `monotonicMicros()` at which the node last went on with the connection's requests after a pause, or 0. */
   readonly resumedAtMicros: number
+  /** Belongs to `ClientLoads`. */
+  load?: LoadCursor | undefined
   /**
    * Stops handling new requests until `unmute`. Requests in progress complete as usual. Repeated calls have no further
    * effect.

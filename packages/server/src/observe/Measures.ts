@@ -9,7 +9,9 @@
  * `Measures` is a context reference, not a service, so it has a default. A component that is built without a node, as
  * in a test, writes to that default set, which nothing reads.
  */
+import { ClientLoads, type LoadSource } from "@chronik-effect/core/quota/ClientLoads.ts"
 import { Context } from "effect"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { durations, Histogram } from "./Histogram.ts"
 import { loopWatch } from "./LoopWatch.ts"
 
@@ -50,6 +52,7 @@ export class MeasureSet {
   readonly namedTopics: Set<string> = new Set()
   /** Each topic's bytes in and out as of the last scrape, and when a scrape last saw them change. */
   readonly topicActivity: Map<string, { readonly bytes: number; readonly changedMs: number }> = new Map()
+  readonly clients: ClientLoads = new ClientLoads(() => monotonicMicros() / 1_000)
   readonly #requests: Array<Histogram | undefined> = []
   readonly #errors = new Map<number, Map<number, number>>()
 
@@ -92,6 +95,21 @@ export class MeasureSet {
     const first = durations()
     this.#requests[key] = first
     first.record(micros)
+  }
+
+  /** Counts a request for its client. `pauseMs` is the throttle time of its response. */
+  requested(request: LoadSource, topic: string | null, pauseMs: number): void {
+    if (this.enabled) this.clients.requested(request, topic, pauseMs)
+  }
+
+  /** Counts the bytes of the records that a client writes. */
+  received(request: LoadSource, topic: string, bytes: number): void {
+    if (this.enabled) this.clients.received(request, topic, bytes)
+  }
+
+  /** Counts the bytes of the records that a client reads. */
+  sent(request: LoadSource, topic: string, bytes: number): void {
+    if (this.enabled) this.clients.sent(request, topic, bytes)
   }
 
   partitionRemoved(partition: { readonly appendedBytes: number; readonly appendedRecords: number }): void {

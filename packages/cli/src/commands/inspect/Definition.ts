@@ -8,6 +8,8 @@ const search = (what: string): Flag => ({
   doc: `Show only ${what} whose name contains this text`
 })
 
+const ONE_NODE: Flag = { name: "one-node", doc: "Query only the node at -b or --admin, not the whole cluster" }
+
 export const insight: ReadonlyArray<Command> = [
   {
     name: "trace",
@@ -46,7 +48,7 @@ export const insight: ReadonlyArray<Command> = [
         value: "DURATION",
         doc: "With --in-flight, how long another node has to respond (default: 1s)"
       },
-      { name: "one-node", doc: "Query only the node at --admin, not the whole cluster" },
+      ONE_NODE,
       ...ADMIN
     ],
     flagGroups: {
@@ -66,10 +68,16 @@ export const insight: ReadonlyArray<Command> = [
   },
   {
     name: "top",
-    doc: "Watch a node's throughput, latency, lag and resource usage",
+    doc: "Watch the cluster's throughput, busiest clients, latency and lag",
+    notes: [
+      "The clients are the busiest by bytes, by requests and by throttling, in turn. THROTTLED is the share of the time in which a quota paused the client. A request for several topics counts for one of them.",
+      'With --json, "cluster" has the totals, and "nodes" has each node. The top-level figures are those of the node that was asked.'
+    ],
     flags: [
       { name: "interval", value: "DURATION", doc: "Time between refreshes", fallback: "1s" },
       { name: "count", alias: "n", value: "N", doc: "Exit after N refreshes" },
+      { name: "clients", value: "N", doc: "Number of rows for clients and their topics", fallback: "10" },
+      ONE_NODE,
       ...ADMIN
     ],
     examples: [["Refresh every five seconds", "chronik-effect top --interval 5s"]],
@@ -78,7 +86,7 @@ export const insight: ReadonlyArray<Command> = [
   },
   {
     name: "fibers",
-    doc: "List a node's fibers (internal tasks) and their states",
+    doc: "List each node's fibers (internal tasks) and their states",
     notes: [
       "Shows the supervision tree, with failed, stuck and busy fibers first.",
       "An idle fiber has no work. A fiber is stuck if its work has waited for 2 seconds.",
@@ -86,7 +94,8 @@ export const insight: ReadonlyArray<Command> = [
     ],
     flags: [
       search("fibers"),
-      { name: "limit", value: "N", doc: "Maximum number of fibers to show", fallback: "40" },
+      { name: "limit", value: "N", doc: "Maximum number of fibers to show per node", fallback: "40" },
+      ONE_NODE,
       ...ADMIN
     ],
     examples: [
@@ -98,8 +107,8 @@ export const insight: ReadonlyArray<Command> = [
   },
   {
     name: "metrics",
-    doc: "Print a node's metrics",
-    flags: [search("metrics"), ...ADMIN],
+    doc: "Print each node's metrics",
+    flags: [search("metrics"), ONE_NODE, ...ADMIN],
     examples: [["Show the request metrics", "chronik-effect metrics --search request"]],
     changes: "nothing",
     run: async (parsed) => (await import("./Inspect.ts")).metrics(parsed)
@@ -107,6 +116,9 @@ export const insight: ReadonlyArray<Command> = [
   {
     name: "events",
     doc: "Follow events such as leader changes and group rebalances",
+    notes: [
+      "Shows the events of all nodes, in the order of their clocks. A change that every node reports appears once. Warnings name the nodes that do not respond, and the events that a node no longer has."
+    ],
     flags: [
       { name: "last", value: "N", doc: "Start with the N most recent events", fallback: "20" },
       {
@@ -120,10 +132,11 @@ export const insight: ReadonlyArray<Command> = [
         doc: "Show only this kind of event, such as leader-changed, rebalanced or slow-request",
         repeated: true
       },
+      ONE_NODE,
       ...ADMIN
     ],
     examples: [["Print recent leader changes and exit", "chronik-effect events --kind leader-changed --no-follow"]],
     changes: "nothing",
-    run: async (parsed) => (await import("./Inspect.ts")).events(parsed)
+    run: async (parsed) => (await import("./Events.ts")).events(parsed)
   }
 ]

@@ -11,6 +11,7 @@ import { NodeConfig } from "../../config/NodeConfig.ts"
 import { ShareGroups } from "../../share/ShareGroups.ts"
 import { makeInternalClient } from "../caller/InternalClient.ts"
 import { type Allows, allowsOf } from "../caller/Permissions.ts"
+import { wholeClusterHandlers } from "../nodes/WholeClusterHandlers.ts"
 import { inFlightHandlers } from "../traces/InFlight.ts"
 import { traceHandlers } from "../traces/TraceHandlers.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
@@ -81,6 +82,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...(yield* nodeHandlers),
     ...(yield* clockHandlers),
     ...(yield* throughputHandlers),
+    ...(yield* wholeClusterHandlers),
     ...(yield* allowedCallHandlers(user, allows, registry)),
     ...(yield* devHandlers)
   })

@@ -15,14 +15,43 @@ import { type FollowedLog, followLog } from "../../observe/Following.ts"
 /** Any other unknown kind may be from a newer release. */
 const isMisspelled = (kind: string): boolean => kind.includes(",") || (nearMiss(kind, EVENT_KINDS) ?? kind) !== kind
 
-export const eventHandlers = Effect.gen(function* () {
+type Kinds = ReadonlyArray<string> | undefined
+
+export function checkKinds(kinds: Kinds): Effect.Effect<void, InvalidInput> {
+  const misspelled = kinds?.find(isMisspelled)
+  if (misspelled === undefined) return Effect.void
+  const message = `There is no event kind "${misspelled}". The kinds are ${EVENT_KINDS.join(", ")}.`
+  return Effect.fail(new InvalidInput({ message }))
+}
+
+export const isOfKind =
+  (kinds: Kinds) =>
+  ({ kind }: { readonly kind: string }): boolean =>
+    kinds?.includes(kind) ?? true
+
+export const makeEventViews = Effect.gen(function* () {
   const { nodeId: node } = yield* NodeConfig
-  const log = yield* Events
   const clock = yield* Effect.clockWith(Effect.succeed)
-  const toClusterEvent = ({ id, atMicros, kind, text, facts }: LoggedEvent): ClusterEvent => {
-    const atMs = Math.round(clock.currentTimeMillisUnsafe() - (monotonicMicros() - atMicros) / 1_000)
-    return { id, atMs, node, kind, text, ...facts }
+  const msOf = (atMicros: number): number =>
+    Math.round(clock.currentTimeMillisUnsafe() - (monotonicMicros() - atMicros) / 1_000)
+  /** Reads the clocks once, so that the times keep the order of the events. */
+  const toClusterEvents = (events: ReadonlyArray<LoggedEvent>): ReadonlyArray<ClusterEvent> => {
+    const originMs = msOf(0)
+    return events.map(({ id, atMicros, kind, text, facts }) => ({
+      id,
+      atMs: originMs + Math.round(atMicros / 1_000),
+      node,
+      kind,
+      text,
+      ...facts
+    }))
   }
+  return { msOf, toClusterEvents }
+})
+
+export const eventHandlers = Effect.gen(function* () {
+  const log = yield* Events
+  const { toClusterEvents } = yield* makeEventViews
   const missedEvent = (id: number, missed: number): LoggedEvent => ({
     id,
     atMicros: monotonicMicros(),
@@ -36,23 +65,21 @@ export const eventHandlers = Effect.gen(function* () {
     next: () => log.next,
     from: (position) => {
       const { events, missed } = log.from(position)
-      return missed === 0 ? events : [missedEvent(position + missed - 1, missed), ...events]
+      return missed === 0 ? events : [missedEvent(position, missed), ...events]
     }
   }
 
   return {
     Events: ({ kinds, last = 0, follow: shouldFollow = true }: Input<"Events">) =>
-      Stream.suspend((): Stream.Stream<ClusterEvent, InvalidInput> => {
-        const misspelled = kinds?.find(isMisspelled)
-        if (misspelled !== undefined) {
-          const message = `There is no event kind "${misspelled}". The kinds are ${EVENT_KINDS.join(", ")}.`
-          return Stream.fail(new InvalidInput({ message }))
-        }
-        const from = log.idOfLast(last)
-        const events = shouldFollow ? followLog(followed, from) : Stream.fromArray(log.from(from).events)
-        const wanted =
-          kinds === undefined ? events : Stream.filter(events, ({ kind }) => kinds.some((one) => one === kind))
-        return Stream.map(wanted, toClusterEvent)
-      })
+      Stream.unwrap(
+        Effect.map(checkKinds(kinds), () => {
+          const isWanted = isOfKind(kinds)
+          const [recent, next] = [log.last(last, isWanted), log.next]
+          const past = Stream.fromArray(toClusterEvents(recent))
+          if (!shouldFollow) return past
+          const coming = Stream.chunks(Stream.filter(followLog(followed, next), isWanted))
+          return Stream.concat(past, Stream.flattenIterable(Stream.map(coming, toClusterEvents)))
+        })
+      )
   }
 })

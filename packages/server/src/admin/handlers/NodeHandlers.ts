@@ -1,4 +1,5 @@
 /** Admin handlers for this node's fibers and metrics. */
+import type { PayloadOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import { Fibers } from "../../observe/Fibers.ts"
@@ -30,11 +31,11 @@ export const nodeHandlers = Effect.gen(function* () {
       readonly search?: string | undefined
       readonly limit?: number | undefined
     }) => Effect.suspend(() => inSlices(fibers.listing({ search, limit: Math.max(0, limit) }))),
-    Metrics: ({ search = "" }: { readonly search?: string | undefined }) =>
+    Metrics: ({ search = "", names }: PayloadOf<"OwnMetrics">) =>
       Effect.map(Effect.provideContext(metricsMatching(search), context), (page) => ({
         atMs: clock.currentTimeMillisUnsafe(),
         metrics: page.families
-          .filter(({ name }) => name.includes(search))
+          .filter(({ name }) => name.includes(search) && (names?.includes(name) ?? true))
           .map(({ name, kind, help, samples }) => ({ name, kind, help, samples: samples.map(sampleOf) }))
       }))
   }

@@ -43,6 +43,11 @@ export interface FetchResult {
 export const isLedElsewhere = ({ errorCode }: PartitionRead): boolean =>
   errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER || errorCode === ErrorCode.FENCED_LEADER_EPOCH
 
+/** Counts the records that leave the node. A node's own reads have none. */
+export interface Consumer {
+  sent(partition: Partition, bytes: number): void
+}
+
 /**
  * Builds the response. Takes ownership of the leases in `reads`, and records in the session what was sent. `leaders`
  * supplies the leader hints, and is undefined if the response needs none or has no field for them.
@@ -52,7 +57,7 @@ export const buildFetchResult = (
   context: FetchContext,
   committedOnly: boolean,
   leaders?: CurrentLeaders,
-  isConsumer = true
+  consumer?: Consumer
 ): FetchResult => {
   const leases: Array<Lease> = []
   let spans: FetchSpans | undefined
@@ -67,7 +72,7 @@ export const buildFetchResult = (
     if (errorCode === ErrorCode.NONE) errorCode = partitionRead.errorCode
     if (read !== undefined && read.bytes > 0) {
       bytes += read.bytes
-      if (isConsumer && partitionRead.partition !== undefined) partitionRead.partition.readBytes += read.bytes
+      if (partitionRead.partition !== undefined) consumer?.sent(partitionRead.partition, read.bytes)
       context.served(target)
     }
     if (context.incremental && !hasUpdate(partitionRead)) {

@@ -107,6 +107,8 @@ export class PendingFetch implements EndOfTickTask, Handling {
   /** Set if the last read lacked archived records. */
   #downloads: ReadonlyArray<ReadableBytes> | undefined
   #delayedMicros = 0
+  /** The last topic of which the response has records. */
+  #sentTopic: string | undefined
   /** When the delayed fetch stopped waiting. */
   #foundMicros = 0
   #coldBytesMax = Number.POSITIVE_INFINITY
@@ -245,7 +247,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     if (!this.#request.connection.isOpen) return this.abandon()
     const { quotas } = this.#services
     const pauseMs = quotas.active.fetch ? quotas.fetchThrottleMs(this.#request) : 0
-    if (pauseMs > 0) return this.#respondThrottled(pauseMs, undefined)
+    if (pauseMs > 0) return this.#respondThrottled(pauseMs, this.#partitionOf(this.#context.first))
     const { catchUp } = this.#services
     const reads = this.#read()
     if (catchUp === undefined || !reads.some(({ errorCode }) => isUnknownTopic(errorCode)))
@@ -417,7 +419,11 @@ export class PendingFetch implements EndOfTickTask, Handling {
   /** Idle targets have no reads, so the trace of an empty fetch needs this lookup. */
   #firstPartition(): Partition | undefined {
     const { first } = this.#context
-    const found = first?.isIdle ? partitionOf(this.#readOptions, first) : undefined
+    return first?.isIdle ? this.#partitionOf(first) : undefined
+  }
+
+  #partitionOf(target: FetchTarget | undefined): Partition | undefined {
+    const found = target && partitionOf(this.#readOptions, target)
     return typeof found === "object" ? found : undefined
   }
 
@@ -459,6 +465,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     this.#context.release()
     this.#services.sessions.drop(this.#context)
     this.#record(monotonicMicros(), ErrorCode.NONE, partition)
+    this.#services.measures.requested(this.#request, this.#request.topic ?? null, pauseMs)
     const response = { sessionId: incremental ? sessionId : 0, throttleTimeMs: pauseMs, responses: [] }
     this.#request.respond(encodeResponseFrame(FetchApi, apiVersion, correlationId, response))
   }
@@ -495,6 +502,12 @@ export class PendingFetch implements EndOfTickTask, Handling {
     }
   }
 
+  sent(partition: Partition, bytes: number): void {
+    partition.readBytes += bytes
+    this.#sentTopic = partition.topic
+    this.#services.measures.sent(this.#request, partition.topic, bytes)
+  }
+
   #respond(reads: ReadonlyArray<PartitionRead>): void {
     assert(this.#phase === "reading" && this.#deadline === undefined, "a fetch must stop waiting before it responds")
     this.#end()
@@ -515,18 +528,20 @@ export class PendingFetch implements EndOfTickTask, Handling {
       this.#context,
       this.#readOptions.committedOnly,
       leaders,
-      isConsumer
+      isConsumer ? this : undefined
     )
     this.#services.budget.charge(bytes)
     if (bytes > 0 && isConsumer) this.#noteFetched(reads)
     if (this.#context.isWide) this.#reportGathered(reads)
     this.#measure(isConsumer ? bytes : 0, errorCode, reads[0]?.partition ?? this.#firstPartition())
+    const throttleTimeMs = quotas.active.time ? quotas.timeThrottleMs(request) : 0
+    this.#services.measures.requested(request, this.#sentTopic ?? request.topic ?? null, throttleTimeMs)
     const { sessionId } = this.#context
     const parts = encodeResponseFrame(FetchApi, request.apiVersion, request.correlationId, {
       sessionId,
       responses,
       nodeEndpoints: leaders?.endpoints,
-      throttleTimeMs: quotas.active.time ? quotas.timeThrottleMs(request) : 0
+      throttleTimeMs
     })
     if (spans === undefined) request.respond(parts, leases)
     else spans.respond(request, parts, leases)

@@ -60,6 +60,10 @@ export const importHandler = <Call extends { readonly topicId: string }>(
       const failed = [response, ...(response.more ?? [])].find(({ errorCode }) => errorCode)
       recorder.responded(request, nowMicros, failed?.errorCode ?? ErrorCode.NONE, 0, 0, 0, 0, 0, 0, -1, -1)
       measures.responded(request.apiKey, nowMicros - request.receivedAtMicros)
+      const isOfOneTopic = parts.every(({ topicId }) => topicId === call.topicId)
+      const topic = failed === undefined && isOfOneTopic ? services.image().topicById(call.topicId)?.name : undefined
+      if (topic !== undefined) measures.received(request, topic, request.end - request.start)
+      measures.requested(request, topic ?? null, throttleTimeMs)
     }
     const codecs = new CodecTurns(services.codecs, request.connection)
     const start = (part: Call): Outcome => {

@@ -312,6 +312,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     if (partition.internal && this.#request.clientId !== "__admin_client") {
       return this.#reject(response, ErrorCode.INVALID_TOPIC_EXCEPTION)
     }
+    if (records !== null) this.#services.measures.received(this.#request, partition.topic, records.length)
     response.logStartOffset = partition.logStartOffset
     if (this.#phase === "suspended") this.#queued!.push({ partition, records, response })
     else this.#validate(partition, records, response)
@@ -546,5 +547,6 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     )
     measures.responded(ProduceApi.key, doneMicros - this.#request.receivedAtMicros)
     measures.rejected(ProduceApi.key, this.#failed)
+    measures.requested(this.#request, this.#request.topic ?? null, this.#throttleMs)
   }
 }

@@ -177,6 +177,7 @@ const makeResponder = Effect.fnUntraced(function* <Res extends ShareAcknowledgeR
       bytes += size
       if (source === undefined) continue
       source.readBytes += size
+      if (size > 0) measures.sent(request, source.topic, size)
       logId = source.logId
       request.topic = source.topic
     }
@@ -196,6 +197,7 @@ const makeResponder = Effect.fnUntraced(function* <Res extends ShareAcknowledgeR
     measures.responded(api.key, now - request.receivedAtMicros - waitedMicros)
     measures.rejected(api.key, errorCode)
     measures.fetchedBytes += bytes
+    measures.requested(request, request.topic ?? null, response.throttleTimeMs)
     request.readBytes = bytes
     recorder.responded(request, now, errorCode, 0, polledMicros, 0, 0, waitedMicros, logId, -1, -1)
     request.respond(encodeResponseFrame(api as Api, request.apiVersion, request.correlationId, response), [])

@@ -30,6 +30,6 @@ it("without an authorizer, a user has only the calls that Kafka's protocol offer
   const f = new Fixture(undefined as never)
   const denied = ADMIN_ROWS.filter(({ tag, input }) => !needsOf(tag, input(f), "").every(allowsOf(undefined, guest)))
   expect(denied.map(({ tag }) => tag).join(" ")).toBe(
-    "Traces ClusterTraces InFlight Fibers Metrics Throughput DevNodes FollowTraces FollowClusterTraces ReplicaWrites RecordWay TraceWays Events DevOrder"
+    "Traces ClusterTraces InFlight Fibers Metrics Throughput DevNodes FollowTraces FollowClusterTraces ReplicaWrites RecordWay TraceWays Events ClusterEvents ClusterFibers ClusterMetrics ClusterLoad DevOrder"
   )
 })
