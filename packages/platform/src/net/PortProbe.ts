@@ -34,6 +34,8 @@ export interface PortAnswers {
 }
 
 const PROBE_MS = 2_000
+/** The probe with TLS waits this long for the one without. */
+const HEAD_START_MS = 250
 
 const CORRELATION_ID = "prob"
 /** ApiVersions version 0 without a client id. Every listener serves it before a login. */
@@ -94,6 +96,10 @@ async function ask(target: ProbeTarget, isSecure: boolean, signal: AbortSignal):
 
 /** Takes at most a few seconds, and never rejects. */
 export async function probePort(target: ProbeTarget, signal: AbortSignal): Promise<PortAnswers> {
-  const [plain, secure] = await Promise.all([ask(target, false, signal), ask(target, true, signal)])
+  const asked = ask(target, false, signal)
+  const early = await Promise.race([asked, new Promise((done) => setTimeout(done, HEAD_START_MS).unref())])
+  // A plaintext Kafka port would log a TLS handshake as a client's mistake.
+  if (early === "kafka" || signal.aborted) return { plain: await asked, secure: "unknown" }
+  const [plain, secure] = await Promise.all([asked, ask(target, true, signal)])
   return { plain, secure }
 }

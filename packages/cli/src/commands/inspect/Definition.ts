@@ -24,7 +24,7 @@ export const insight: ReadonlyArray<Command> = [
     flags: [
       { name: "slowest", doc: "Show the slowest requests of the last hour (the default)" },
       { name: "last", doc: "Show the most recent requests, out of each node's last 2,048" },
-      { name: "failed", doc: "Show requests that returned an error" },
+      { name: "failed", doc: "Show requests that failed; with --client or --topic, also lookups that found nothing" },
       { name: "follow", alias: "f", doc: "Show each request as it completes" },
       { name: "in-flight", doc: "Show the requests that are waiting right now, and what each waits for" },
       {
