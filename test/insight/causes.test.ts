@@ -346,6 +346,7 @@ it("names the member that a group waits for", async () => {
     }
   )
   expect(found.cause).toContain(laggard)
+  expect(found.durationMs - found.latencyMs, "the wait for a member is intended").toBeGreaterThan(HOLDS_MS[0] / 2)
 })
 
 it("does not hang if the node that it asks is frozen", async () => {
@@ -371,6 +372,8 @@ it("keeps its traces when a follower dies, and reports events for a failed leade
   await processOf(follower).start()
   await untilHealthy(nodes.bootstrap, PATIENCE_MS)
   expect(await slowest()).toEqual(before)
+  const { gaps } = await adminOf(leader).clusterTraces({ topic: "absent" })
+  expect(gaps).toContainEqual(expect.objectContaining({ node: follower, reason: "restarted" }))
 
   const fromMs = Date.now()
   await processOf(leader).end()

@@ -194,6 +194,24 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
     expect(await page.locator(".traces .api").first().textContent()).toBe("Produce")
   })
 
+  it("keeps the chosen requests after a reload, and says what the nodes no longer keep", async () => {
+    const { page } = await openTab(`${urlOf(node)}#/requests`)
+    await page.getByLabel("Show").selectOption("failed")
+    await page.getByLabel("API").selectOption("Produce")
+    const problem = "Node 1 no longer keeps all failed requests from before 14:02:31 UTC."
+    await page.route("**/api/ClusterTraces", async (route) => {
+      const gaps = [{ node: 1, reason: "dropped", beforeMs: 0, latencyMsMax: null, problem }]
+      await route.fulfill({ json: { ...(await (await route.fetch()).json()), gaps } })
+    })
+    await page.reload()
+    await page.getByText(problem).waitFor()
+    expect([await page.getByLabel("Show").inputValue(), await page.getByLabel("API").inputValue()]).toEqual([
+      "failed",
+      "Produce"
+    ])
+    await page.unrouteAll({ behavior: "ignoreErrors" })
+  })
+
   it("distinguishes a hidden config from an unset one", async () => {
     const config = { "ssl.key.password": KEY }
     const configured = await startNode({ admin: ANY_PORT, config })

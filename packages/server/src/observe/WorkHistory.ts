@@ -3,7 +3,7 @@
  *
  * Work is counted in slices of 100 ms. Of each busy slice, the history keeps the two largest shares and the sum of the
  * rest. A share belongs to a client or, for batches that the node stores as a follower, to a topic. Counting a request
- * allocates nothing, and a busy minute takes 50 kB.
+ * allocates nothing, and a busy minute takes 60 kB.
  *
  * The *cost* of work is the time that it takes on a slow host. It makes requests and bytes comparable, and limits the
  * time that they can account for.
@@ -17,15 +17,15 @@ const REQUEST_MICROS = 250
 const BYTES_PER_MICRO = 16
 /** A slice that costs less is not kept. */
 const BUSY_MICROS = 10_000
-/** The event loop of a node that only has much to do does not stall this long at once. Its process was frozen. */
+/** A stall that exceeds this, and two thirds of the cost of the largest request, means that the process was frozen. */
 const FROZEN_MICROS = 250_000
 /** The number of shares that a slice counts at once. A further one replaces the smallest. */
 const COUNTED = 8
 const KEPT = 2
 
 /** The columns of a kept share. Its times are relative to its minute. */
-const At = { begun: 0, from: 1, done: 2, requests: 3, stored: 4, read: 5, rest: 6 } as const
-const COLUMNS = 7
+const At = { begun: 0, from: 1, until: 2, done: 3, requests: 4, stored: 5, read: 6, rest: 7 } as const
+const COLUMNS = 8
 
 /** The work for one client, or for one topic as a follower, that overlapped an interval. */
 export interface Work {
@@ -70,7 +70,7 @@ interface Minute {
   readonly topics: Array<string | null>
 }
 
-/** A share of one slice. It accounts for the time from `from` to `done`. */
+/** A share of one slice. It accounts for the time from `from` to `until`. */
 interface Piece extends Readonly<Record<keyof typeof At, number>> {
   readonly name: string
   readonly topic: string | null
@@ -82,9 +82,9 @@ const costOfPiece = ({ requests, stored, read }: Piece): number => costOf(reques
 
 function workOf(pieces: ReadonlyArray<Piece>, fromMicros: number, toMicros: number): Work {
   let [coveredMicros, coveredUntil] = [0, fromMicros]
-  for (const { from, done } of pieces.toSorted((a, b) => a.from - b.from)) {
-    const until = Math.min(done, toMicros)
-    coveredMicros += Math.max(0, until - Math.max(from, coveredUntil))
+  for (const piece of pieces.toSorted((a, b) => a.from - b.from)) {
+    const until = Math.min(piece.until, toMicros)
+    coveredMicros += Math.max(0, until - Math.max(piece.from, coveredUntil))
     coveredUntil = Math.max(coveredUntil, until)
   }
   const half = sumOf(pieces, costOfPiece) / 2
@@ -169,13 +169,27 @@ export class WorkHistory {
     const rest = this.#cost - largest.reduce((sum, { cost }) => sum + cost, 0)
     return largest.map((share, i) => {
       const { topic, requests, stored, read, begun, done } = share
+      // A write does its work first, and may then wait for its replicas.
+      const until = Math.min(done, begun + share.cost)
       // Work that ends at once, as after a stall, accounts for no more than its slice and its largest request.
-      const earliest = done - Math.min(share.cost, SLICE_MICROS + share.largest)
+      const earliest = until - Math.min(share.cost, SLICE_MICROS + share.largest)
+      const frozenMicros = Math.max(FROZEN_MICROS, (share.largest * 2) / 3)
       const freeze = this.#process
         .between(earliest, done)
-        .findLast(({ kind, fromMicros, toMicros }) => kind === "event-loop" && toMicros - fromMicros > FROZEN_MICROS)
-      const from = Math.min(done, freeze?.toMicros ?? earliest)
-      return { name: shortened(share.name), topic, requests, stored, read, begun, from, done, rest: i === 0 ? rest : 0 }
+        .findLast(({ kind, fromMicros, toMicros }) => kind === "event-loop" && toMicros - fromMicros > frozenMicros)
+      const from = Math.min(until, freeze?.toMicros ?? earliest)
+      return {
+        name: shortened(share.name),
+        topic,
+        requests,
+        stored,
+        read,
+        begun,
+        from,
+        until,
+        done,
+        rest: i === 0 ? rest : 0
+      }
     })
   }
 
@@ -185,7 +199,7 @@ export class WorkHistory {
     this.#sliceEnd = (Math.floor(nowMicros / SLICE_MICROS) + 1) * SLICE_MICROS
   }
 
-  #keep({ name, topic, begun, from, done, requests, stored, read, rest }: Piece): void {
+  #keep({ name, topic, begun, from, until, done, requests, stored, read, rest }: Piece): void {
     const number = Math.floor((this.#sliceEnd - 1) / MINUTE_MICROS)
     let minute = this.#minutes[number % (MINUTES + 1)]
     if (minute?.number !== number) {
@@ -194,7 +208,7 @@ export class WorkHistory {
       this.#minutes[number % (MINUTES + 1)] = minute
     }
     const start = number * MINUTE_MICROS
-    const row = [begun - start, from - start, done - start, requests, stored, read, rest]
+    const row = [begun - start, from - start, until - start, done - start, requests, stored, read, rest]
     minute.rows.set(row, minute.names.length * COLUMNS)
     // Each connection has its own copy of a client id, and one copy is enough.
     minute.names.push(minute.names.slice(-2 * KEPT).find((known) => known === name) ?? name)
@@ -218,6 +232,7 @@ export class WorkHistory {
           topic: topics[i] ?? null,
           begun,
           from: start + rows[at + At.from]!,
+          until: start + rows[at + At.until]!,
           done,
           requests: rows[at + At.requests]!,
           stored: rows[at + At.stored]!,

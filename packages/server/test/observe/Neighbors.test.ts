@@ -109,6 +109,12 @@ it.each([
   expect(traceAfterWaitFor(what).cause).toMatch(new RegExp(` ms\\. Meanwhile, node 1 ${did} \\(topic bulk\\)$`))
 })
 
+it("names a client whose large batches stall the event loop", () => {
+  for (const ms of [10, 510]) stalls.add("event-loop", at(ms), at(ms + 450))
+  load([480, 980], { ...LARGE, tookMs: 470 })
+  expect(traceAfterWaitFor("process").behind).toMatchObject({ clientId: "importer" })
+})
+
 it.each([
   [undefined, "importer", "for client importer (topic bulk)"],
   [3, null, "of topic bulk, as a follower"]

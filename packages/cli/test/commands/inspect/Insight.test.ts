@@ -3,7 +3,10 @@
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { HeartbeatApi } from "@chronik-effect/core/protocol/messages/12_Heartbeat.ts"
 import { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { FetchContext } from "@chronik-effect/server/handlers/fetch/FetchContext.ts"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
@@ -100,6 +103,42 @@ describe("trace", () => {
       .toMatchObject({ requests: [{ clientId: "quiet" }], omitted: 0 })
     const { stdout } = await commandLine("trace", "--in-flight", "--client", "noisy", "--json", ...at)
     expect(JSON.parse(stdout).requests).toMatchObject([{ clientId: "noisy" }])
+  })
+
+  it("counts no lookup as a failure, but finds a misspelled topic by its client", async () => {
+    await using own = await startEmbedded({ adminPort: 0 })
+    using peer = await Peer.connect(own.port)
+    peer.clientId = "billing"
+    await peer.call(HeartbeatApi, 4, { groupId: "none", memberId: "none" })
+    await peer.call(MetadataApi, 12, { topics: [{ name: "ordres" }], allowAutoTopicCreation: false })
+    const failed = async (...flags: ReadonlyArray<string>) =>
+      (await commandLine("trace", "--failed", ...flags, "--api", "Metadata", "--admin", own.admin!)).stdout
+    expect(await failed()).toBe("No requests match.\n")
+    expect(await failed("--client", "billing")).toMatch(/^Metadata ordres .*\n.*UNKNOWN_TOPIC_OR_PARTITION \(an answer/)
+    // A real failure is not hidden by the answer before it.
+    await peer.call(MetadataApi, 12, { topics: [{ name: "ordres" }, { name: "a b" }], allowAutoTopicCreation: false })
+    const { metrics } = await connectAdmin({ address: own.admin }).metrics({ search: "request_errors" })
+    expect(metrics[0]!.samples).toMatchObject([{ labels: { error: "INVALID_TOPIC_EXCEPTION" }, value: 1 }])
+  })
+
+  it("shows how old a batch was on arrival", async () => {
+    using peer = await Peer.connect(broker.port)
+    const batch = buildBatch([{ timestamp: Date.now() - 3 * 3_600_000, value: new Uint8Array(1) }], {})
+    await produce(peer, { name: "orders", topicId: ZERO_UUID }, batch)
+    const { stdout } = await commandLine("trace", "--last", "--api", "Produce", ...at)
+    expect(stdout).toContain("The oldest record was 3h0m old on arrival, by the client's clock")
+  })
+
+  it("says on stderr what it can no longer see", async () => {
+    await using own = await startEmbedded({ adminPort: 0 })
+    using peer = await Peer.connect(own.port)
+    const search = (...flags: ReadonlyArray<string>) =>
+      commandLine("trace", "--topic", "orders", "--json", ...flags, "--admin", own.admin!)
+    expect(await search()).toMatchObject({ stdout: "", stderr: "" })
+    await Promise.all(Array.from({ length: 2_100 }, () => peer.call(FetchApi, 12, {})))
+    const gap = /Node 1 no longer keeps all requests of up to .*s from before [\d:]{8} UTC/
+    expect(await search("--one-node")).toMatchObject({ stdout: "", stderr: expect.stringMatching(gap) })
+    expect((await search("--slower-than", "1h")).stderr).toBe("")
   })
 
   it.each([

@@ -8,6 +8,7 @@ import { shortened } from "@chronik-effect/core/base/Printable.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import type { MetadataRequest } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import type { HeartbeatRequest } from "@chronik-effect/core/protocol/messages/12_Heartbeat.ts"
 import { firstErrorIn, firstFailureIn } from "./ResponseErrors.ts"
 
 export interface Outcome {
@@ -22,12 +23,13 @@ export interface Outcome {
 const SUCCESS: Outcome = { errorCode: ErrorCode.NONE, answerCode: ErrorCode.NONE, topic: null }
 
 /** The APIs that only ask. */
-const QUESTION = /^(Describe|List)|Describe$|^(Metadata|OffsetFetch)$/
+const QUESTION = /^(Describe|List)|Describe$|^OffsetFetch$/
 
 const ABSENT: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.UNKNOWN_TOPIC_ID,
   ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.UNKNOWN_MEMBER_ID,
   ErrorCode.TRANSACTIONAL_ID_NOT_FOUND,
   ErrorCode.RESOURCE_NOT_FOUND,
   ErrorCode.SECURITY_DISABLED,
@@ -50,14 +52,20 @@ interface Asked {
   readonly apiVersion: number
 }
 
+function onlyAsks(api: string, version: number, body: unknown): boolean {
+  // A client that allows auto-creation means to use the topic.
+  if (api === "Metadata")
+    return version >= AUTO_CREATION_OPTIONAL_FROM && !(body as MetadataRequest).allowAutoTopicCreation
+  // A heartbeat without a generation is not from a member. It tests the access to the group.
+  if (api === "Heartbeat") return (body as HeartbeatRequest).generationId <= 0
+  return QUESTION.test(api)
+}
+
 export function outcomeOf({ apiKey, apiVersion }: Asked, body: unknown, response: unknown): Outcome {
   const first = firstFailureIn(response)
   if (first === undefined) return SUCCESS
   const api = apiName(apiKey)
-  // A client that allows auto-creation means to use the topic.
-  const wantsTopic =
-    api === "Metadata" && (apiVersion < AUTO_CREATION_OPTIONAL_FROM || (body as MetadataRequest).allowAutoTopicCreation)
-  const isQuestion = QUESTION.test(api) && !wantsTopic
+  const isQuestion = onlyAsks(api, apiVersion, body)
   const isFailure = (code: number): boolean => code !== STEPS[api] && !(isQuestion && ABSENT.has(code))
   const errorCode = firstErrorIn(response, isFailure)
   const { name } = (firstFailureIn(response, isFailure) ?? first) as { readonly name?: unknown }
