@@ -31,8 +31,8 @@ const TOKEN = new RegExp(`${VALUES.map(([shown]) => `(${shown})`).join("|")}|[^\
 const BAR = /\|[ █▓░]+\||[▁-▓]+/g
 /** Vitest sorts the parts of its duration by their size. */
 const VITEST_PARTS = /(?<=Duration +\S+) \(.*/
-/** On a busy host, a trace can show stalls, and a backup or a restore can show its progress. */
-const STALL = /^! (event-loop|garbage-collection|disk)\b|^[A-Z][\w -]*: \d+%$/
+/** On a busy host, a trace can show stalls and a record's age, and a backup or a restore can show its progress. */
+const STALL = /^! (event-loop|garbage-collection|disk)\b|^The oldest record was |^[A-Z][\w -]*: \d+%$/
 /** A frozen follower has this cause if the freeze began during its write, which a page cannot arrange or prevent. */
 const FROZEN_IN_WRITE = /^Event loop stall on node (\d+):/
 const FROZEN = "Waiting for node $1, mostly for its process or the network:"

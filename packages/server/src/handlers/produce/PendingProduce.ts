@@ -320,7 +320,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
 
   #validate(partition: Partition, records: Uint8Array | null, response: PartitionResponse): void {
     const { apiVersion } = this.#request
-    if (records !== null) this.#noteAge(records)
+    if (records !== null && this.#services.recorder.enabled) this.#noteAge(records)
     const accepted = acceptBatch(records, partition.settings, apiVersion, this.#nowMillis, this.#transactionalId, this)
     if (!(accepted instanceof Uint8Array) && "kind" in accepted) {
       this.#suspend()
