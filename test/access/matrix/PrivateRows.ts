@@ -73,6 +73,13 @@ export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
     request: ({ group }) => ({ groupId: group, moreGroupIds: [group] })
   }),
   reads("DescribeGroupStates", ["DESCRIBE group", "DESCRIBE topic"], {
+    variant: "with the rebalances and throttled members",
+    given: ["topic", "offset"],
+    names: "group",
+    lists: (f) => f.topic,
+    request: ({ group }) => ({ groupId: group, includeMembers: true })
+  }),
+  reads("DescribeGroupStates", ["DESCRIBE group", "DESCRIBE topic"], {
     variant: "for all groups",
     given: ["topic", "record", "record", "offset", deleteUnread],
     lists: (f) => f.group,
@@ -81,6 +88,11 @@ export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
   reads("DescribeBacklogs", ["CLUSTER_ACTION cluster"], {
     given,
     request: ({ topic }) => ({ backlogs: [{ topic, partition: 0 }] })
+  }),
+  reads("DescribeBacklogs", ["CLUSTER_ACTION cluster"], {
+    variant: "with earlier starts and throttled clients",
+    given,
+    request: ({ topic }) => ({ backlogs: [{ topic, partition: 0 }], includeStarts: true, includeThrottled: true })
   }),
   // It runs the guard of the request that it validates, and returns a denial as its result.
   reads("ValidateRequest", [], { allowed: "UNSUPPORTED_VERSION", request: () => ({ apiKey: 3 }) }),

@@ -49,10 +49,7 @@ export function GroupPage({ group }: { readonly group: string }) {
     <>
       <header class="line">
         <div>
-          <p class="path">
-            <a href={hrefOf("groups")}>Groups</a>
-          </p>
-          <h1 class="code">{group}</h1>
+          <Title group={group} />
           <p class="soft">
             {isShare && "Share group, "}
             {value.state}, {plural(value.members.length, "member")}
@@ -105,13 +102,19 @@ export function GroupPage({ group }: { readonly group: string }) {
   )
 }
 
+const Title = ({ group }: { readonly group: string }) => (
+  <>
+    <p class="path">
+      <a href={hrefOf("groups")}>Groups</a>
+    </p>
+    <h1 class="code">{group}</h1>
+  </>
+)
+
 const Missing = ({ group, wasSeen }: { readonly group: string; readonly wasSeen: boolean }) => (
   <>
     <header>
-      <p class="path">
-        <a href={hrefOf("groups")}>Groups</a>
-      </p>
-      <h1 class="code">{group}</h1>
+      <Title group={group} />
     </header>
     <p class="problem" role="alert">
       {wasSeen

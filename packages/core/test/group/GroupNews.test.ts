@@ -29,7 +29,8 @@ class Coordinator {
   readonly #observer: GroupObserver = {
     startOf: () => ({ start: this.start, hasTransactions: false }),
     recommitted: () => {},
-    triggered: (_, __, { kind, member }) => this.triggers.push([member?.clientId, kind].join(" ").trim())
+    triggered: (_, __, { kind, member, isLast }) =>
+      this.triggers.push([member?.clientId, kind, isLast ? "last" : ""].join(" ").trim())
   }
   machine = this.#make()
 
@@ -214,8 +215,15 @@ describe("the trigger of a rebalance", () => {
     beat("a", 0, "u")
     coordinator.wait(60_000)
     expect(coordinator.triggers.join(", ")).toBe(
-      "a joined, b joined, b left, topics-changed, a resubscribed, a session-expired"
+      `a joined, b joined, b left, topics-changed, a resubscribed, a session-expired${type === "share" ? " last" : ""}`
     )
+  })
+
+  it("ends the rebalance at once if it leaves a share group empty", () => {
+    const rebalances = new Rebalances()
+    rebalances.trigger("g", 1, { kind: "left", member: clientOf("a"), isLast: true }, 0)
+    expect(rebalances.end("g", 2, 0)).toBe("")
+    expect(rebalances.of("g", 0)).toMatchObject([{ epoch: 2, trigger: "left" }])
   })
 
   it("belongs to the rebalance that ends its epoch, and is bounded and escaped", () => {

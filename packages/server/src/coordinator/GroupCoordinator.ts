@@ -255,6 +255,19 @@ const startHousekeeping = Effect.fnUntraced(function* (shards: () => ReadonlyArr
   yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
 })
 
+const readerOf =
+  (shardOf: (groupId: string) => Shard | ErrorCode) =>
+  <A>(groupId: string, view: (machine: GroupMachine) => A): Effect.Effect<ReadResult<A>> =>
+    Effect.suspend(() => {
+      const shard = shardOf(groupId)
+      if (typeof shard === "number") return Effect.succeed(readError(shard))
+      return shard.read<ReadResult<A>>(
+        (machine) => ({ errorCode: ErrorCode.NONE, value: view(machine) }),
+        readError,
+        groupId
+      )
+    })
+
 const make = Effect.gen(function* () {
   const metadata = yield* MetadataStore
   const random = yield* Random.Random
@@ -272,17 +285,7 @@ const make = Effect.gen(function* () {
   yield* startHousekeeping(runtime.shards)
 
   const bytes = () => Uint8Array.from({ length: 16 }, () => Math.floor(random.nextDoubleUnsafe() * 256))
-
-  const read = <A>(groupId: string, view: (machine: GroupMachine) => A): Effect.Effect<ReadResult<A>> =>
-    Effect.suspend(() => {
-      const shard = runtime.shardOf(groupId)
-      if (typeof shard === "number") return Effect.succeed(readError(shard))
-      return shard.read<ReadResult<A>>(
-        (machine) => ({ errorCode: ErrorCode.NONE, value: view(machine) }),
-        readError,
-        groupId
-      )
-    })
+  const read = readerOf(runtime.shardOf)
 
   return GroupCoordinator.of({
     find: (groupId, listener) =>

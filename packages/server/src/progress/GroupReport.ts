@@ -27,6 +27,9 @@ export interface LaggingPair extends Pair, Pick<TopicLag, "lag" | "passed" | "st
   readonly unknown: number
 }
 
+/** A recent loss counts before a large one, so that the alert sees it. */
+type OvertakenPair = LaggingPair & { readonly isRecent: boolean }
+
 export interface SharePair extends Pair, Pick<TopicLag, "lag"> {
   readonly deliveries: Deliveries
   /** The number of the group's topics. */
@@ -61,7 +64,9 @@ export class GroupReport {
   readonly lags = new Ranking<LaggingPair>(byLag)
   readonly partial = new Ranking<LaggingPair>((a, b) => b.unknown - a.unknown)
   readonly losing = new Ranking<LaggingPair>((a, b) => b.deleted - a.deleted)
-  readonly overtaken = new Ranking<LaggingPair>((a, b) => b.passed - a.passed)
+  readonly overtaken = new Ranking<OvertakenPair>(
+    (a, b) => Number(b.isRecent) - Number(a.isRecent) || b.passed - a.passed
+  )
   readonly shares = new Ranking<SharePair>(byUrgency)
   /** The share groups that have a topic or were not surveyed, and those that were not surveyed. */
   shareGroups = 0
@@ -120,7 +125,7 @@ export class GroupReport {
     this.timed[members > 0 ? "members" : "others"].add({ group, topic, activity, lag, offsets })
     if (deliveries === undefined) {
       if (deleted > 0) this.losing.add(pair)
-      if (passed > 0) this.overtaken.add(pair)
+      if (passed > 0) this.overtaken.add({ ...pair, isRecent: sums.lossCauses.length > 0 })
       return
     }
     this.shares.add({ group, topic, activity, lag, deliveries, topics: topics!.length })

@@ -76,7 +76,7 @@ export class ClassicGroup {
   /** Set after a downgrade or a load, until the next generation tells a member that it leads. */
   downgradeWatch: DowngradeWatch | undefined
   lastEvent: RebalanceEvent | undefined
-  /** The hash of the subscribed topics at the last assignment. It only names the trigger of a rebalance. */
+  /** The hash of the subscribed topics at the last assignment, or 0. It only names the trigger of a rebalance. */
   topicsHash = 0
   joinTimer: GroupTimer | undefined
   syncTimer: GroupTimer | undefined

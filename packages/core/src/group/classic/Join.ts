@@ -198,7 +198,8 @@ const rejoinTrigger = (
     group.protocolType === CONSUMER_PROTOCOL_TYPE && first ? topicsOf(first.metadata)?.toSorted().join() : undefined
   if (namesIn(protocols) !== namesIn(member.protocols)) return { kind: "resubscribed", member, reason }
   if (group.state === "PreparingRebalance") return undefined
-  const hasNewTopics = group.state === "Stable" && group.topicsHash !== context.hashOfTopics(group)
+  const hasNewTopics =
+    group.state === "Stable" && group.topicsHash !== 0 && group.topicsHash !== context.hashOfTopics(group)
   return hasNewTopics ? { kind: "topics-changed" } : { kind: "rejoined", member, reason }
 }
 

@@ -36,6 +36,8 @@ export interface Trigger {
   readonly member?: { readonly clientId: string; readonly clientHost: string } | undefined
   /** What the client gave as its reason (KIP-800). */
   readonly reason?: string | null | undefined
+  /** Whether the last member of a share group has gone. No assignment follows, so the trigger ends its own rebalance. */
+  readonly isLast?: boolean
 }
 
 export interface Rebalance {
@@ -100,6 +102,7 @@ export class Rebalances {
     const pending = joinsLast ? last : { epoch, atMs: nowMs, kind: trigger.kind, texts: [], count: 0 }
     if (!joinsLast) history.pending.push(pending)
     if (pending.count++ < TRIGGERS_MAX) pending.texts.push(triggerText(trigger))
+    if (trigger.isLast) this.end(groupId, epoch + 1, nowMs)
   }
 
   /** Notes that the assignment of `epoch` is committed, and returns the cause. Later triggers wait for the next one. */
@@ -107,6 +110,8 @@ export class Rebalances {
     const history = this.#touch(groupId)
     const own = history.pending.filter((one) => one.epoch < epoch && nowMs - one.atMs < PENDING_MS)
     history.pending = history.pending.filter((one) => one.epoch >= epoch)
+    // A change of the protocol writes the same epoch again.
+    if (own.length === 0 && history.ended[0]?.epoch === epoch) return ""
     const ended = { epoch, atMs: nowMs, trigger: own[0]?.kind ?? "unknown", cause: causeOf(own) }
     history.ended = [ended, ...history.ended].slice(0, REBALANCES_MAX)
     return ended.cause

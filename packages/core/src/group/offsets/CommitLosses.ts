@@ -12,7 +12,9 @@ export function withTotal(
 ): GroupRecord {
   if (record._tag !== "Offset" || record.value === null) return record
   const before = offsets?.get(record.topic, record.partition)
-  const value = before ? withLoss(before, record.value, startOf(record.topic, record.partition)) : record.value
+  if (before === undefined) return record
+  const log = record.value.offset > before.offset ? startOf(record.topic, record.partition) : undefined
+  const value = withLoss(before, record.value, log)
   return value === record.value ? record : { ...record, value }
 }
 

@@ -56,9 +56,10 @@ export class ShareTable {
     return this.#partitionBytes
   }
 
-  /** Reports a reason for the group's next epoch. */
-  triggered({ groupId, epoch }: ShareGroup, trigger: Trigger): void {
-    this.#observer.triggered(groupId, epoch, trigger)
+  /** Reports a reason for the group's next epoch. Call it before a member is removed. */
+  triggered({ groupId, epoch, members }: ShareGroup, trigger: Trigger): void {
+    const isLast = members.size === 1 && (trigger.kind === "left" || trigger.kind === "session-expired")
+    this.#observer.triggered(groupId, epoch, { ...trigger, isLast })
   }
 
   /** Applies a record, and returns the value that it replaces. */

@@ -89,7 +89,7 @@ export function reportMetrics(page: MetricPage, report: GroupReport): void {
   page.labelled(
     "chronik_group_lost_records_total",
     "counter",
-    `Offsets that were deleted unread, and that a consumer group's commits have passed since, by group and topic. Absent if 0. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
+    `Offsets that were deleted unread, and that a consumer group's commits have passed since, by group and topic. Absent if 0. Limited to ${PAIRS_MAX} pairs: groups in use first, then recent losses.`,
     overtaken.named.map(({ group, topic, passed }) => [{ group, topic }, passed] as const)
   )
   stateMetrics(page, report)

@@ -30,11 +30,22 @@ const listOf = ({ quotas, isComplete }: GroupThrottles) => ({
   listsAllThrottled: isComplete
 })
 
+type ThrottlesOf = (groupId: string) => Effect.Effect<GroupThrottles>
+
+const itemsOf = Effect.fnUntraced(function* (surveys: ReadonlyArray<GroupSurvey>, throttlesOf: ThrottlesOf) {
+  const items: Array<Item> = []
+  for (const { groupId, positions } of surveys) {
+    const { mark } = yield* throttlesOf(groupId)
+    yield* forEachInSlices(positions, (one) => {
+      const json = JSON.stringify({ ...one, state: mark(one.topic, one.partition, one.state) })
+      items.push({ groupId, topic: one.topic, json })
+    })
+  }
+  return items
+})
+
 /** Adds the quota to each cause whose member is throttled. */
-const withThrottles = Effect.fnUntraced(function* (
-  causes: Iterable<Cause>,
-  throttlesOf: (groupId: string) => Effect.Effect<GroupThrottles>
-) {
+const withThrottles = Effect.fnUntraced(function* (causes: Iterable<Cause>, throttlesOf: ThrottlesOf) {
   const marked: Array<Cause> = []
   const known = new Map<string, GroupThrottles>()
   for (const cause of causes) {
@@ -68,14 +79,7 @@ export const make = Effect.gen(function* () {
     const surveys: Array<GroupSurvey> = []
     const surveyed = standings.length > 0 ? survey("exact")(standings, (one) => surveys.push(one)) : Effect.void
     const [, throttlesOf] = yield* Effect.all([surveyed, throttles], { concurrency: 2 })
-    const items: Array<Item> = []
-    for (const { groupId, positions } of surveys) {
-      const { mark } = yield* throttlesOf(groupId)
-      yield* forEachInSlices(positions, (one) => {
-        const json = JSON.stringify({ ...one, state: mark(one.topic, one.partition, one.state) })
-        items.push({ groupId, topic: one.topic, json })
-      })
-    }
+    const items = yield* itemsOf(surveys, throttlesOf)
     const members = includeMembers && {
       rebalances: coordinator.rebalances(first),
       ...listOf(yield* throttlesOf(first))
