@@ -29,7 +29,7 @@ const queryOf = ({ topic, partition, before, after }: Recommit): BacklogQuery =>
 const check = Effect.fnUntraced(function* (image: MetadataImage, commits: ReadonlyArray<Recommit>) {
   const coordinator = yield* GroupCoordinator
   // Imported lazily, because startup does not need the client.
-  const { askLeaders, askStarts } = yield* Effect.promise(() => import("./RemoteBacklogs.ts"))
+  const { askLeaders, askStarts } = yield* asIdle(Effect.promise(() => import("./RemoteBacklogs.ts")))
   const byPartition = Map.groupBy(commits, ({ topic, partition }) => `${topic} ${partition}`)
   const probes = new Map(byPartition.values().map((own) => [queryOf(own[0]!), own]))
   const logs = yield* askLeaders(image, [...probes.keys()])
