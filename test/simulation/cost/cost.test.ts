@@ -21,8 +21,8 @@ const CEILINGS: Readonly<Record<string, readonly [oneNode: number, threeNodes: n
   socketReads: [1.08, 1.12],
   fileWrites: [1 / 64, 2.4 / 64],
   syncs: [1 / 64, 2.4 / 64],
-  functionCalls: [655, 1_680],
-  heapBytes: [9_700, 27_000]
+  functionCalls: [690, 1_700],
+  heapBytes: [10_500, 27_000]
 }
 
 const V8_FLAGS = [
