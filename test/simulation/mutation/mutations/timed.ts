@@ -35,8 +35,8 @@ export const TIMED_MUTATIONS: ReadonlyArray<Mutation> = [
     "a scan sees a decision before its commit",
     "slices",
     "server/src/coordinator/CoordinatorShard.ts",
-    "this.#watcher?.decided(command)",
-    "this.#watcher?.decided(command)\n    for (const scan of this.#scans) Array.from(scan)",
+    "for (const watcher of this.#watchers) watcher.decided(command)",
+    "for (const watcher of this.#watchers) watcher.decided(command)\n    for (const scan of this.#scans) Array.from(scan)",
     SEEDS
   ),
   defineMutation(
