@@ -93,15 +93,21 @@ export function Produce({ topic, partitions, onClose }: Props) {
         <Field label="Headers, one per line" rows={2} value={headers} onValue={setHeaders} hint={HEADER_EXAMPLE} />
         {problem && <p class="warn">{problem}</p>}
       </RecordFields>
-      <p class="good" role="status">
-        {done && `Committed at offset ${done.offset} of partition ${done.partition}.`}
-      </p>
-      <div aria-live="polite">
-        <Findings findings={done?.findings} />
-      </div>
+      <Committed done={done} />
     </Dialog>
   )
 }
+
+const Committed = ({ done }: { readonly done: Success<"Produce">[number] | undefined }) => (
+  <>
+    <p class="good" role="status">
+      {done && `Committed at offset ${done.offset} of partition ${done.partition}.`}
+    </p>
+    <div aria-live="polite">
+      <Findings findings={done?.findings} />
+    </div>
+  </>
+)
 
 /** A browser submits a form at Enter in a field of one line, which would write a record that is not complete yet. */
 function focusNextField(event: KeyboardEvent): void {
