@@ -4,6 +4,7 @@ import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { HeartbeatApi } from "@chronik-effect/core/protocol/messages/12_Heartbeat.ts"
 import { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -109,6 +110,7 @@ describe("trace", () => {
     await using own = await startEmbedded({ adminPort: 0 })
     using peer = await Peer.connect(own.port)
     peer.clientId = "billing"
+    await peer.call(FindCoordinatorApi, 3, { key: "none", keyType: 0 })
     await peer.call(HeartbeatApi, 4, { groupId: "none", memberId: "none" })
     await peer.call(MetadataApi, 12, { topics: [{ name: "ordres" }], allowAutoTopicCreation: false })
     const failed = async (...flags: ReadonlyArray<string>) =>
