@@ -106,7 +106,7 @@ function nodeLines({ nodes, missing }: ClusterLoad): Row {
 const CLIENTS = [{ title: "CLIENT" }, { title: "TOPIC" }, ...numberColumns("REQUESTS/S", "IN/S", "OUT/S", "THROTTLED")]
 
 const rateCells = ({ requestsPerSecond: requests, bytesInPerSecond, bytesOutPerSecond }: Rates): Row => [
-  requests > 0 && requests < 1 ? "<1" : amount(requests),
+  requests > 0 && requests < 0.5 ? "<1" : amount(requests),
   sizeText(bytesInPerSecond),
   sizeText(bytesOutPerSecond)
 ]

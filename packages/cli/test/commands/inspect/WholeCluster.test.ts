@@ -48,10 +48,11 @@ it("counts the requests, bytes and throttled time of each client on other nodes"
   for (let i = 0; i < 3; i++) await produce(writer, topicOf(2), batch)
   await reader.call(FetchApi, 12, fetchRequest([topicOf(2)]))
   const now = await admin.clusterLoad()
-  const { nodes } = pairsOf(before, {
-    ...now,
-    nodes: now.nodes.map((one, i) => ({ ...one, clockMs: before.nodes[i]!.clockMs + 1_000 }))
+  const asOf = (clockMs: number, counts: typeof now) => ({
+    ...counts,
+    nodes: counts.nodes.map((one) => ({ ...one, clockMs }))
   })
+  const { nodes } = pairsOf(asOf(0, before), asOf(1_000, now))
   expect(clientRates(nodes, 10).busiest.filter(({ topic }) => topic === "on-2")).toMatchObject([
     { clientId: "reader", requestsPerSecond: 1, bytesOutPerSecond: 4 * batch.length },
     { clientId: "writer", requestsPerSecond: 3, bytesInPerSecond: 3 * batch.length }
