@@ -51,6 +51,7 @@ export const groupStatesPage = (): string =>
           "A consumer commits an offset below the start of the log",
           "Not up to that offset, because it had fetched those records"
         ],
+        ["A consumer commits a negative offset, as KafkaJS does when its records are gone", "Yes"],
         ["Compaction removes records", "No"],
         ["A transaction commits the offset", "Yes, unless it aborts"],
         ["A commit passes a single offset in a log with transactions", "No, because it is usually a marker"],

@@ -101,7 +101,7 @@ export function groupStanding(machine: GroupMachine, groupId: string): GroupStan
       const memberId = held?.get(partition)
       const hasMember = memberId !== undefined
       const tenure = kept?.get(partition)
-      if (commit === undefined && !hasMember && tenure === undefined) continue
+      if (commit === undefined && !hasMember && tenure === undefined && stored?.loss === undefined) continue
       const moves = commit && movesOf(offsets!.movesOf(topic, partition)!, Number)
       const committedAtMs = commit?.commitTimestamp ?? 0
       const [committed, lacksMoves] = [commit?.offset, offsets?.lacksMoves(topic, partition)]

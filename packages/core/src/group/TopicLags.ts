@@ -82,7 +82,7 @@ export function judge(
     tenure.unreadMs = committed === undefined ? (tenure.unreadMs ?? arrivedUnread(facts)) : undefined
   const state = unlessUntracked(partitionState(facts), sighting.standing, nowMs)
   if (group.share) return { end: undefined, lag: undefined, ...sighting.position, topic, partition, committed, state }
-  if (committed === undefined && !hasMember) {
+  if (committed === undefined && !hasMember && loss === undefined) {
     // Only a past member ties the partition to the group, which matters if it has left records unread, and not for ever.
     const hasUnread = "sinceMs" in state || "joins" in state
     if (!hasUnread || nowMs - (tenure?.leftMs ?? nowMs) >= LEFT_MS) return undefined

@@ -95,6 +95,7 @@ function overtaken(): Coordinator {
 describe("the total of unread records", () => {
   it.each([
     ["a jump to the end", 10, 500, false, 100],
+    ["a commit that gives up the offset", 10, -1, false, 100],
     ["a jump to the start", 10, 110, false, 100],
     ["a commit of records that were fetched in time", 10, 109, false, undefined],
     ["a skip of records that exist", 110, 500, false, undefined],
@@ -113,6 +114,12 @@ describe("the total of unread records", () => {
     coordinator.start = 150
     coordinator.ask(commit(400))
     expect(coordinator.lost).toBe(140)
+  })
+
+  it("counts the way of KafkaJS, which commits -1 before it jumps", () => {
+    const coordinator = overtaken()
+    for (const offset of [-1, 200]) coordinator.ask(commit(offset))
+    expect(coordinator.lost).toBe(100)
   })
 
   it("is 0 after a first commit, and in a topic that was created again", () => {

@@ -6,7 +6,7 @@ import type { GroupCommand, GroupResult } from "@chronik-effect/core/group/model
 import type { GroupObserver, Recommit } from "@chronik-effect/core/group/model/GroupObserver.ts"
 import type { GroupRecord } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import { type Rebalance, Rebalances } from "@chronik-effect/core/group/model/Rebalances.ts"
-import { continues } from "@chronik-effect/core/group/model/UnreadLoss.ts"
+import { continues, mayPass, moveBetween } from "@chronik-effect/core/group/model/UnreadLoss.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { type Effect, Latch } from "effect"
@@ -76,7 +76,7 @@ export class GroupNews implements GroupObserver {
     const { topic, partition, before, after } = commit
     if (!continues(before, after)) return
     this.lost(commit, (after.loss?.records ?? 0) - (before.loss?.records ?? 0))
-    if (before.offset < 0 || after.offset <= before.offset || this.startOf(topic, partition) !== undefined) return
+    if (!mayPass(moveBetween(before, after)) || this.startOf(topic, partition) !== undefined) return
     // The offsets in a mirrored topic are copies.
     if (!this.#parts.metadata.image().topic(topic)?.configs.get(IMPORT_SOURCE)) this.unchecked.add(commit)
   }

@@ -23,6 +23,9 @@ export interface OffsetMove {
   readonly atMs: number
 }
 
+/** Whether a move can leave records behind. KafkaJS first commits a negative offset if it finds its records deleted. */
+export const mayPass = ({ from, to }: Pick<OffsetMove, "from" | "to">): boolean => from >= 0 && (to > from || to < 0)
+
 /** Returns the total after a move. It is the same object if the move has passed no deleted record. */
 export function lossAfter(
   loss: UnreadLoss | undefined,
@@ -30,7 +33,7 @@ export function lossAfter(
   { start, hasTransactions }: LogStart
 ): UnreadLoss | undefined {
   // A client that finds its records deleted jumps to the start or beyond. One that commits less had fetched them in time.
-  if (from < 0 || to < start) return loss
+  if (!mayPass({ from, to }) || (to >= 0 && to < start)) return loss
   const records = start - Math.max(from, loss?.endOffset ?? 0)
   // Many clients that have read everything commit the offset of the last transaction's marker.
   if (records <= (hasTransactions ? 1 : 0)) return loss
