@@ -20,6 +20,8 @@ export interface PastWait extends Wait {
   readonly fromMicros?: number | undefined
   /** If absent, the wait lasted until the response was ready. */
   readonly toMicros?: number
+  /** Whether the request waited for space in the write-ahead log. */
+  readonly isForWal?: boolean
   /** The metadata change that the wait included. It is kept here, so that a write has no further field to record. */
   readonly change?: MetadataChange | undefined
 }

@@ -84,11 +84,10 @@ const PROCESS_STAGES: ReadonlySet<string> = new Set([
 const DISK_STAGES: ReadonlySet<string> = new Set(["write", "sync", "mailbox"])
 
 /** Returns the span that a trace's cause describes, if it is a wait for the process or the disk of that span's node. */
-export function causeWaitOf({
-  spans,
-  causeSpan,
-  error
-}: Trace): { readonly span: TraceSpan; readonly isDisk: boolean } | undefined {
+export function causeWaitOf(
+  { spans, causeSpan, error }: Trace,
+  waitedForWal: boolean
+): { readonly span: TraceSpan; readonly isDisk: boolean } | undefined {
   const named = spans.filter(({ name, node }) => name === causeSpan?.name && node === causeSpan.node)
   const stage = mainStageOf(spans)
   // A stall may begin before the stage that it explains, as during a long poll.
@@ -99,7 +98,7 @@ export function causeWaitOf({
   const span = longest(named.map(withinStage))
   if (span === undefined || error === "REQUEST_TIMED_OUT") return undefined
   if (span.kind === "pause") return { span, isDisk: false }
-  if (span.name === "mailbox" && !span.text.includes("write-ahead log")) return undefined
+  if (span.name === "mailbox" && !waitedForWal) return undefined
   if (DISK_STAGES.has(span.name)) {
     const stalls = spans.filter(
       ({ kind, name, node }) => kind === "pause" && name === "event-loop" && node === span.node
@@ -110,3 +109,9 @@ export function causeWaitOf({
   const isFollower = span.kind === "replica" && (span.name === "replicate" || span.name === "unexplained")
   return isFollower || PROCESS_STAGES.has(span.name) ? { span, isDisk: false } : undefined
 }
+
+/** Returns a trace's cause once a neighbor explains its span. A follower's process or network is then no suspect. */
+export const explainedCause = ({ cause }: Trace, span: TraceSpan): string =>
+  span.kind === "replica" && span.name === "replicate"
+    ? `Waiting for node ${span.node}: ${msOf(lengthOf(span))}`
+    : cause

@@ -15,8 +15,8 @@ import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import { Effect } from "effect"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import { costOf, type NodeWork, type Work } from "../../observe/WorkHistory.ts"
-import { causeWaitOf, EXPLAINED_SHARE_MIN } from "./Cause.ts"
-import type { Sources } from "./TraceMaker.ts"
+import { causeWaitOf, EXPLAINED_SHARE_MIN, explainedCause } from "./Cause.ts"
+import type { Sources } from "./Sources.ts"
 
 const WAIT_MS_MIN = 20
 const MAIN_SHARE_MIN = 2 / 3
@@ -29,6 +29,7 @@ const ROUND_TIMEOUT_MS = 900
 export interface Started {
   readonly trace: Trace
   readonly startMicros: number
+  readonly waitedForWal: boolean
 }
 
 interface Interval {
@@ -106,7 +107,7 @@ function neighborOf(
   return { node: wait.node, clientId, topic, requests, storedBytes, readBytes }
 }
 
-function withNeighbor(trace: Trace, behind: TraceNeighbor): Trace {
+function withNeighbor(trace: Trace, span: TraceSpan, behind: TraceNeighbor): Trace {
   const { node, clientId, topic, requests, storedBytes, readBytes } = behind
   const bytes = Math.max(storedBytes, readBytes)
   const did =
@@ -117,7 +118,7 @@ function withNeighbor(trace: Trace, behind: TraceNeighbor): Trace {
     clientId === null
       ? `of topic ${topic}, as a follower`
       : `for client ${clientId || "(unnamed)"}${topic === null ? "" : ` (topic ${topic})`}`
-  const cause = trace.cause.replace(", mostly for its process or the network", "")
+  const cause = explainedCause(trace, span)
   return { ...trace, cause: `${cause}. Meanwhile, node ${node} ${did} ${whom}`, behind }
 }
 
@@ -125,15 +126,15 @@ const isCopy = ({ clientId }: Work): boolean => clientId === undefined
 
 /** Returns the traces in the same order, each with the client that it waited behind, if there is one. */
 export const withNeighbors = Effect.fnUntraced(function* (sources: Sources, started: ReadonlyArray<Started>) {
-  const waits = started.map(({ trace, startMicros }) => {
-    const found = causeWaitOf(trace)
+  const waits = started.map(({ trace, startMicros, waitedForWal }) => {
+    const found = causeWaitOf(trace, waitedForWal)
     if (found === undefined || found.span.toMs - found.span.fromMs < WAIT_MS_MIN) return undefined
     const { node, fromMs, toMs }: TraceSpan = found.span
     return {
       node,
       fromMicros: startMicros + fromMs * 1_000,
       toMicros: startMicros + toMs * 1_000,
-      isDisk: found.isDisk
+      ...found
     }
   })
   const work = yield* workIn(
@@ -156,6 +157,6 @@ export const withNeighbors = Effect.fnUntraced(function* (sources: Sources, star
     const leaders = atLeaders.get(wait)!.flatMap((interval) => written.get(interval) ?? [])
     const shares = done.shares.map((one) => (isCopy(one) ? { ...one, clientId: writerOf(one, leaders) } : one))
     const behind = neighborOf(trace, wait, { ...done, shares })
-    return behind === undefined ? trace : withNeighbor(trace, behind)
+    return behind === undefined ? trace : withNeighbor(trace, wait.span, behind)
   })
 })

@@ -18,15 +18,8 @@ import { remoteEntriesOf } from "./MetadataTimes.ts"
 import { withNeighbors } from "./Neighbors.ts"
 import { type CallNode, FOLLOWER_TIMEOUT_MS, makeCallNode, microsBefore } from "./OtherNodes.ts"
 import { indexByLogId } from "./PartitionIndex.ts"
-import { type ReplicaPart, type TraceSources, traceOf } from "./TraceBuilder.ts"
-
-export interface Sources extends TraceSources {
-  readonly callNode: CallNode
-  /** Whether a node's release has the calls `SearchTraces` and `NodeWork`. */
-  readonly isCurrent: (node: number) => boolean
-  readonly leadersOf: (topic: string) => ReadonlyArray<number>
-  readonly hasRestarted: () => boolean
-}
+import type { Sources } from "./Sources.ts"
+import { type ReplicaPart, traceOf } from "./TraceBuilder.ts"
 
 /** The newest data format of the first release that has these calls. */
 const WORK_FORMAT = 21
@@ -94,7 +87,8 @@ export const tracesFrom = Effect.fnUntraced(function* (
     sources,
     unbuilt.map((request) => ({
       trace: traceOf(request, parts.get(request) ?? [], sources, entries.get(request)),
-      startMicros: startOf(request.row)
+      startMicros: startOf(request.row),
+      waitedForWal: request.waits.some(({ isForWal }) => isForWal)
     }))
   )
   // Another call may have built a trace while this one waited for the other nodes.

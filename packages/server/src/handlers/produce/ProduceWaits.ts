@@ -103,6 +103,7 @@ export class ProduceWaits implements Handling {
       by: this.partitionOf(append)?.name ?? "partition",
       text: queuedFor === undefined ? "Partition mailbox" : QUEUE_REASONS[queuedFor],
       fromMicros: queuedMicros,
+      isForWal: queuedFor === "wal-space",
       ...(appendedMicros === 0 ? {} : { toMicros: appendedMicros })
     })
   }
