@@ -6,7 +6,18 @@
  * if the user named that host.
  */
 
+import type { AdminOptions } from "@chronik-effect/admin/api/AdminApi.ts"
+import type { NodeClients } from "@chronik-effect/admin/NodeClient.ts"
 import { isLoopbackHost } from "./RegistrySettings.ts"
+
+/** The way to an admin port. */
+export interface AdminRoute {
+  readonly clients: NodeClients
+  readonly options: AdminOptions
+  /** Returns the URL of an admin port that responds now, if there is one. */
+  readonly findAgain?: () => Promise<string | undefined>
+  readonly address: string
+}
 
 export interface NamedPort {
   readonly node: number
@@ -51,7 +62,7 @@ export function routesOf({ node, kafkaHost, admin }: NamedPort, protection: Prot
   const hosts = [...new Set(hostsOf(kafkaHost, admin.host, protection))].filter(isSafe)
   if (hosts.length === 0) {
     const address = addressOf(kafkaHost, admin.port)
-    const obstacle = `The ${secret === "key" ? "admin key" : "password"} would go to ${address} in clear text. To allow that, pass --admin ${address}.`
+    const obstacle = `The ${secret === "key" ? "admin key" : "password"} would go to ${address} in clear text. To allow that, pass that address with --admin.`
     return { node, obstacle }
   }
   return { node, urls: hosts.map((host) => `${usesTls ? "https" : "http"}://${addressOf(host, admin.port)}`) }

@@ -7,9 +7,9 @@ import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFa
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
+import type { AdminRoute } from "./AdminRoutes.ts"
 import { accessOf, type ClientAccess } from "./ClientAccess.ts"
 import { type Cluster, describeCluster, findAdminPort, type Secrets } from "./FindAdmin.ts"
-import type { AdminRoute } from "./WithAdmin.ts"
 import { givenBootstrap } from "./WithClient.ts"
 
 const TIMEOUT_MS = 10_000

@@ -5,7 +5,7 @@
 import type { AdminApi, AdminOptions } from "@chronik-effect/admin/api/AdminApi.ts"
 import type { AdminError } from "@chronik-effect/admin/api/Guards.ts"
 import type { TestingApi } from "@chronik-effect/admin/client/TestingClient.ts"
-import { DEFAULT_ADDRESS, isAdminError, type NodeClients, openClients } from "@chronik-effect/admin/NodeClient.ts"
+import { DEFAULT_ADDRESS, isAdminError, openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { localAdminAddress } from "@chronik-effect/admin/transport/LocalCluster.ts"
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
 import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
@@ -17,6 +17,7 @@ import type { Parsed } from "../args/Command.ts"
 import { isSet, warnIfOverridden } from "../args/Flags.ts"
 import { promptPassword } from "../args/Prompt.ts"
 import { readDuration } from "../args/Time.ts"
+import type { AdminRoute } from "./AdminRoutes.ts"
 import { type LoginFlag, loginFlagOf } from "./LoginFlags.ts"
 
 export interface AdminTarget {
@@ -82,15 +83,6 @@ export interface AdminUse {
    * takes only the flag -b with one address, because a variable names a cluster. Default: `cluster`.
    */
   readonly asks?: "cluster" | "named-node" | "nobody"
-}
-
-/** The way to an admin port. */
-export interface AdminRoute {
-  readonly clients: NodeClients
-  readonly options: AdminOptions
-  /** Returns the URL of an admin port that responds now, if there is one. */
-  readonly findAgain?: () => Promise<string | undefined>
-  readonly address: string
 }
 
 /** Uses the address of --admin, or else the default. */

@@ -24,7 +24,7 @@ it.each(["none", "key", "password", "exposed"] as const)("never leaves TLS with 
 })
 
 it("without TLS, keeps a password on this machine, and a key with the hosts that the user named", () => {
-  expect(routes("named", "named", { secret: "password" })).toMatch(/password would go .* pass --admin named:9/)
+  expect(routes("named", "named", { secret: "password" })).toMatch(/password would go to named:9 .* with --admin/)
   expect(routes("here", "far", { secret: "password" })).toBe("http://127.0.0.1:9 http://here:9")
   expect(routes("named", "inner", { secret: "key" })).toBe("http://named:9")
   expect(routes("other", "other", { secret: "key" })).toContain("admin key would go to other:9 in clear text")

@@ -147,21 +147,23 @@ const attempt = (request: Request, apiKey: number, work: (request: Request) => v
   }
 }
 
+const contextOf = (request: Request): RequestContext => ({
+  apiVersion: request.apiVersion,
+  clientId: request.clientId,
+  clientHost: `/${request.connection.remoteAddress}`,
+  connectionId: request.connection.id,
+  principal: request.connection.principal,
+  host: request.connection.host,
+  listener: request.connection.listener
+})
+
 const runHandler = (handler: AnyHandler, request: Request, services: Services): Effect.Effect<void> => {
   const { quotas, measures, recorder, spans, requestSpans } = services
   const stages = new Stages()
   request.handling = stages
   const begunMicros = monotonicMicros()
   const version = handler.api.serves(request.apiVersion) ? request.apiVersion : 0
-  const context: RequestContext = {
-    apiVersion: request.apiVersion,
-    clientId: request.clientId,
-    clientHost: `/${request.connection.remoteAddress}`,
-    connectionId: request.connection.id,
-    principal: request.connection.principal,
-    host: request.connection.host,
-    listener: request.connection.listener
-  }
+  const context = contextOf(request)
   stages.caller = context
   // As in Kafka, the body of an ApiVersions request with an unknown version is ignored.
   const known = handler.api.serves(request.apiVersion)

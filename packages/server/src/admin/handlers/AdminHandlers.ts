@@ -11,7 +11,6 @@ import { NodeConfig } from "../../config/NodeConfig.ts"
 import { ShareGroups } from "../../share/ShareGroups.ts"
 import { makeInternalClient } from "../caller/InternalClient.ts"
 import { type Allows, allowsOf } from "../caller/Permissions.ts"
-import { wholeClusterHandlers } from "../nodes/WholeClusterHandlers.ts"
 import { inFlightHandlers } from "../traces/InFlight.ts"
 import { traceHandlers } from "../traces/TraceHandlers.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
@@ -41,6 +40,7 @@ import { topicHandlers } from "./TopicHandlers.ts"
 import { transactionHandlers } from "./TransactionHandlers.ts"
 import { upgradeHandlers } from "./UpgradeHandlers.ts"
 import { wayHandlers } from "./WayHandlers.ts"
+import { wholeClusterHandlers } from "./WholeClusterHandlers.ts"
 
 /** Returns the handlers for a user, or for the node. Whatever bypasses `kafka` and `registry` must ask `allows`. */
 export const handlersFor = Effect.fnUntraced(function* (

@@ -1,8 +1,8 @@
 /** The admin handler that collects the traffic counters of all nodes. The console polls it, so it avoids a whole scrape. */
 import { Effect } from "effect"
-import { makeAskNodes } from "../nodes/AllNodes.ts"
 import { FOLLOWER_TIMEOUT_MS, makeCallNode } from "../traces/OtherNodes.ts"
 import { makeOwnTraffic } from "../traces/OwnTraffic.ts"
+import { makeAskNodes } from "./AllNodes.ts"
 
 export const throughputHandlers = Effect.gen(function* () {
   const [ownTraffic, askNodes, callNode] = [yield* makeOwnTraffic, yield* makeAskNodes, yield* makeCallNode]

@@ -2,9 +2,9 @@
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
-import { checkKinds } from "../handlers/EventHandlers.ts"
 import { FOLLOWER_TIMEOUT_MS, makeCallNode } from "../traces/OtherNodes.ts"
 import { makeAskNodes } from "./AllNodes.ts"
+import { checkKinds } from "./EventHandlers.ts"
 import { ownViews } from "./OwnViews.ts"
 
 const VIEWS = { sinceFormat: 21, timeoutMs: FOLLOWER_TIMEOUT_MS }

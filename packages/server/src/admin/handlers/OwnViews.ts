@@ -2,17 +2,17 @@
 import { startsOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import type { PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
-import { Effect } from "effect"
+import { DateTime, Effect } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { Events } from "../../observe/EventLog.ts"
 import { Measures } from "../../observe/Measures.ts"
-import { isOfKind, makeEventViews } from "../handlers/EventHandlers.ts"
-import { nodeHandlers } from "../handlers/NodeHandlers.ts"
+import { isOfKind, makeEventViews } from "./EventHandlers.ts"
+import { nodeHandlers } from "./NodeHandlers.ts"
 
 type Gaps = SuccessOf<"OwnEvents">["gaps"]
 
-const timeText = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19)}Z`
+const timeText = (atMs: number): string => `${DateTime.formatIso(DateTime.makeUnsafe(atMs)).slice(0, 19)}Z`
 
 const makeOwnEvents = Effect.gen(function* () {
   const [{ nodeId }, { image }, log] = [yield* NodeConfig, yield* MetadataStore, yield* Events]
