@@ -180,23 +180,11 @@ const runHandler = (handler: AnyHandler, request: Request, services: Services): 
     request.answerCode = answerCode
     request.topic = topic
     const now = monotonicMicros()
-    const { calledMicros, returnedMicros, dependency, intendedMicros } = stages
+    const { calledMicros, returnedMicros, dependency, intendedMicros: wait } = stages
     measures.rejected(request.apiKey, errorCode)
     measures.requested(request, null, (response as Throttled).throttleTimeMs ?? 0)
-    measures.responded(request.apiKey, now - request.receivedAtMicros - intendedMicros)
-    recorder.responded(
-      request,
-      now,
-      errorCode,
-      begunMicros,
-      calledMicros,
-      returnedMicros,
-      dependency,
-      intendedMicros,
-      -1,
-      -1,
-      -1
-    )
+    measures.responded(request.apiKey, now - request.receivedAtMicros - wait)
+    recorder.responded(request, now, errorCode, begunMicros, calledMicros, returnedMicros, dependency, wait, -1, -1, -1)
     return span?.sampled === true ? requestSpans.complete(span) : Effect.void
   }
   const handled = handler.handle(body as never, context)

@@ -3,6 +3,7 @@ import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { isClient, TRACES_MAX, waitsForGroup } from "@chronik-effect/core/admin/ClientFilter.ts"
 import type { TraceGap } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { elapsedText } from "@chronik-effect/core/text/Units.ts"
+import { DateTime } from "effect"
 import type { Kept, Recorded, Recorder, RowFilter } from "../../observe/Recorder.ts"
 import { At, endOf, latencyMicros, MINUTE_MICROS, MINUTES, startOf } from "../../observe/Rows.ts"
 
@@ -63,7 +64,7 @@ export function requestsOf(recorder: Recorder, search: Search, nowMicros: number
 
 export function gapOf(gap: Omit<TraceGap, "problem">, order: Search["order"]): TraceGap {
   const { node, reason, beforeMs, latencyMsMax } = gap
-  const before = `from before ${new Date(beforeMs).toISOString().slice(11, 19)} UTC`
+  const before = `from before ${DateTime.formatIso(DateTime.makeUnsafe(beforeMs)).slice(11, 19)} UTC`
   const which = order === "failed" ? "failed requests" : "requests"
   const bound = latencyMsMax === null ? "" : ` of up to ${elapsedText(latencyMsMax)}`
   const problems: Readonly<Record<string, string>> = {
