@@ -6,6 +6,9 @@ export interface Roles {
   readonly follower: number
 }
 
+/** A record's way also lists its short waits. One of a second or more counts as a cause. */
+const waitedFor = (what: string): RegExp => new RegExp(`[Ww]aited (at least )?[\\d.]+ s (so far )?for (${what})`)
+
 export const causesOf = ({ leader, follower }: Roles) =>
   ({
     "leader stalls": new RegExp(`Event loop stall on node ${leader}`),
@@ -15,11 +18,11 @@ export const causesOf = ({ leader, follower }: Roles) =>
     neighbor: /neighbor/,
     "producer's quota": /producer_byte_rate/,
     "consumer's quota": /consumer_byte_rate/,
-    "producer's linger": /waited for the producer/,
-    transaction: /nightly-import/,
-    backlog: /backlog/,
-    "canary's rebalances": /canary/,
-    "no member": /no member/
+    "producer's linger": waitedFor("the producer or its network"),
+    transaction: waitedFor('the transaction "nightly-import"'),
+    backlog: waitedFor("a backlog|the consumer to handle and commit it, after"),
+    "canary's rebalances": /because canary/,
+    "no member": waitedFor("a consumer: the group had no member")
   }) satisfies Record<string, RegExp>
 
 export type Cause = keyof ReturnType<typeof causesOf>

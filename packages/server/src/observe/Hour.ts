@@ -36,6 +36,8 @@ class Minute<A> {
   /** The shared slot that is given up next, and its number of rivals. */
   #weakest = -1
   #weakestRivals = 0
+  /** The last request that got no place. Until the slots change, none of its client and topic with a lower score does. */
+  readonly #refused = { score: Number.NEGATIVE_INFINITY, clientId: null as string | null, topic: null as string | null }
 
   constructor(number: number, sharedMin: number) {
     this.number = number
@@ -62,6 +64,17 @@ class Minute<A> {
 
   /** Returns the place that a request would get, or -1. */
   placeOf(score: number, clientId: string | null, topic: string | null): number {
+    const refused = this.#refused
+    if (score <= refused.score && clientId === refused.clientId && topic === refused.topic) return -1
+    const place = this.#search(score, clientId, topic)
+    if (place >= 0) return place
+    refused.score = score
+    refused.clientId = clientId
+    refused.topic = topic
+    return -1
+  }
+
+  #search(score: number, clientId: string | null, topic: string | null): number {
     let place = this.slots.length
     while (place > 0 && this.slots[place - 1]!.score < score) place--
     if (place < TOP) return place
@@ -72,6 +85,7 @@ class Minute<A> {
 
   keep(place: number, slot: Slot<A>): void {
     this.slots.splice(place, 0, slot)
+    this.#refused.score = Number.NEGATIVE_INFINITY
     this.#findWeakest()
     while (this.slots.length > SLOTS || this.#weakestRivals === Number.POSITIVE_INFINITY) {
       this.drop(this.slots.splice(this.#weakest, 1)[0]!.score)

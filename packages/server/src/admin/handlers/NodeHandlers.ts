@@ -31,12 +31,14 @@ export const nodeHandlers = Effect.gen(function* () {
       readonly search?: string | undefined
       readonly limit?: number | undefined
     }) => Effect.suspend(() => inSlices(fibers.listing({ search, limit: Math.max(0, limit) }))),
-    Metrics: ({ search = "", names }: PayloadOf<"OwnMetrics">) =>
-      Effect.map(Effect.provideContext(metricsMatching(search), context), (page) => ({
-        atMs: clock.currentTimeMillisUnsafe(),
-        metrics: page.families
-          .filter(({ name }) => name.includes(search) && (names?.includes(name) ?? true))
-          .map(({ name, kind, help, samples }) => ({ name, kind, help, samples: samples.map(sampleOf) }))
-      }))
+    Metrics: Effect.fnUntraced(function* ({ search = "", names }: PayloadOf<"OwnMetrics">) {
+      // The counters are read first. The groups' lag, which follows them, can take long.
+      const atMs = clock.currentTimeMillisUnsafe()
+      const { families } = yield* Effect.provideContext(metricsMatching(search), context)
+      const metrics = families
+        .filter(({ name }) => name.includes(search) && (names?.includes(name) ?? true))
+        .map(({ name, kind, help, samples }) => ({ name, kind, help, samples: samples.map(sampleOf) }))
+      return { atMs, metrics }
+    })
   }
 })

@@ -66,6 +66,9 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
   page.labelled("chronik_build_info", "gauge", "Always 1. The label gives the version of chronik-effect.", [
     [{ version: VERSION }, 1]
   ])
+  // The counters from which `top` computes rates come before the first pause, so that they are of one instant.
+  processMetrics(page)
+  loopMetrics(page)
   requestMetrics(page, measures)
   networkMetrics(page, (yield* KafkaListener).stats, (yield* ClientQuotas).muted())
   const wal = yield* Wal
@@ -104,8 +107,6 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
   yield* certificateMetrics(page, liveStores)
   yield* pace
   fiberMetrics(page, yield* Fibers)
-  loopMetrics(page)
-  processMetrics(page)
   yield* pace
   return page
 })
