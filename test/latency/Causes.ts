@@ -15,7 +15,7 @@ export const causesOf = ({ leader, follower }: Roles) =>
     "leader's disk": /Waiting for fsync:|WAL queue, behind a slow fsync/,
     "follower's disk": new RegExp(`(Waiting for fsync|WAL queue) on node ${follower}`),
     "follower or its network": new RegExp(`Waiting for node ${follower}`),
-    neighbor: /neighbor/,
+    neighbor: /Meanwhile, .* for client neighbor/,
     "producer's quota": /producer_byte_rate/,
     "consumer's quota": /consumer_byte_rate/,
     "producer's linger": waitedFor("the producer or its network"),

@@ -39,7 +39,25 @@ function start({ signal }: Scene, program: string, ...args: ReadonlyArray<string
 }
 
 const neighbor = (scene: Scene, work: string): Promise<unknown> =>
-  once(start(scene, process.execPath, join(import.meta.dirname, "neighbor.ts"), scene.nodes.bootstrap, work), "exit")
+  once(
+    start(
+      scene,
+      process.execPath,
+      "--no-warnings",
+      join(import.meta.dirname, "neighbor.ts"),
+      scene.nodes.bootstrap,
+      work
+    ),
+    "exit"
+  )
+
+/** The neighbor does stall the leader, and slows its disk. Those lines alone do not count as the answer. */
+const busyNeighbor = (work: string): Problem => ({
+  symptom: "slow writes",
+  answer: "neighbor",
+  alsoTrue: ["leader stalls", "leader's disk"],
+  provoke: (scene) => neighbor(scene, work)
+})
 
 async function repeat({ signal }: Scene, round: () => Promise<unknown>): Promise<void> {
   while (!signal.aborted) await round()
@@ -78,9 +96,9 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
       for (const link of scene.nodes.between(scene.leader, scene.follower)) link.slow(300)
     }
   },
-  "large-batches": { symptom: "slow writes", answer: "neighbor", provoke: (scene) => neighbor(scene, "large") },
-  "small-requests": { symptom: "slow writes", answer: "neighbor", provoke: (scene) => neighbor(scene, "small") },
-  replay: { symptom: "slow writes", answer: "neighbor", provoke: (scene) => neighbor(scene, "replay") },
+  "large-batches": busyNeighbor("large"),
+  "small-requests": busyNeighbor("small"),
+  replay: busyNeighbor("replay"),
   "producer-quota": {
     symptom: "slow writes",
     answer: "producer's quota",

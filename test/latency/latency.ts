@@ -43,7 +43,9 @@ async function setUp(nodes: Nodes, shop: Shop, signal: AbortSignal): Promise<Sce
 
 async function investigate(name: string, problem: Problem): Promise<{ output: string; named: ReadonlyArray<Cause> }> {
   await using stack = new AsyncDisposableStack()
-  const nodes = stack.adopt(await Nodes.make({ links: name === "slow-link", entry: FAULTY_NODE }), (one) => one.dispose())
+  const nodes = stack.adopt(await Nodes.make({ links: name === "slow-link", entry: FAULTY_NODE }), (one) =>
+    one.dispose()
+  )
   await nodes.start()
   const shop = stack.use(new Shop(nodes.bootstraps))
   const end = new AbortController()
