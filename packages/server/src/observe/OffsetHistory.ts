@@ -10,6 +10,8 @@ const ROWS = 8_192
 /** Per ring, the longest time that one row may span. */
 const GRAINS_MICROS = [1_000, 50_000, 1_000_000, 30_000_000]
 const SLOTS = 2_048
+/** New rows are filed this many at a time, because the rings and their code then stay in the CPU's caches. */
+const PENDING_MAX = 128
 
 const COLUMNS = 10
 const KEY = 0
@@ -84,28 +86,42 @@ class Level<Subject> {
 }
 
 export class OffsetHistory<Subject> {
-  readonly #row = new Float64Array(COLUMNS)
+  readonly #pending = new Float64Array(PENDING_MAX * COLUMNS)
+  readonly #subjects: Array<Subject | undefined> = new Array(PENDING_MAX).fill(undefined)
+  #pendingCount = 0
   #first: Level<Subject> | undefined
   /** The number of calls of `add`. */
   additions = 0
 
   /** The parameters are positional, because an object would be allocated for each request. */
   add(key: number, who: number, from: number, end: number, atMicros: number, detail: number, subject?: Subject): void {
-    const row = this.#row
+    const rows = this.#pending
+    const place = this.#pendingCount++
+    const at = place * COLUMNS
     this.additions++
-    row[KEY] = key
-    row[WHO] = who
-    row[FROM] = from
-    row[END] = row[FIRST_END] = end
-    row[FIRST] = row[LAST] = atMicros
-    row[DETAIL] = row[DETAIL_MIN] = row[DETAIL_MAX] = detail
-    this.#first ??= new Level(0)
-    this.#first.take(row, 0, subject)
+    rows[at + KEY] = key
+    rows[at + WHO] = who
+    rows[at + FROM] = from
+    rows[at + END] = rows[at + FIRST_END] = end
+    rows[at + FIRST] = rows[at + LAST] = atMicros
+    rows[at + DETAIL] = rows[at + DETAIL_MIN] = rows[at + DETAIL_MAX] = detail
+    if (this.#subjects[place] !== subject) this.#subjects[place] = subject
+    if (this.#pendingCount === PENDING_MAX) this.#filed()
+  }
+
+  /** Files the pending rows, and returns the first ring. */
+  #filed(): Level<Subject> | undefined {
+    for (let place = 0; place < this.#pendingCount; place++) {
+      this.#first ??= new Level(0)
+      this.#first.take(this.#pending, place * COLUMNS, this.#subjects[place])
+    }
+    this.#pendingCount = 0
+    return this.#first
   }
 
   /** The time up to which rows may have been dropped, or 0 if none was. */
   get forgottenMicros(): number {
-    let level = this.#first
+    let level = this.#filed()
     while (level?.next !== undefined) level = level.next
     return level === undefined || level.count <= ROWS ? 0 : level.rows[(level.count % ROWS) * COLUMNS + LAST]!
   }
@@ -113,7 +129,7 @@ export class OffsetHistory<Subject> {
   /** Returns the rows of a key, oldest first. With `offset`, only those that contain it. */
   of(key: number, offset?: number): ReadonlyArray<Passage<Subject>> {
     const found: Array<Passage<Subject>> = []
-    for (let level = this.#first; level !== undefined; level = level.next) {
+    for (let level = this.#filed(); level !== undefined; level = level.next) {
       const { rows, subjects, count } = level
       for (let number = count - 1; number >= Math.max(0, count - ROWS); number--) {
         const at = (number % ROWS) * COLUMNS
