@@ -145,6 +145,19 @@ describe("on one node", () => {
     expect(waitFor(await delayed.committed(), "rebalance")).toMatchObject({ isOngoing: false, durationMs: isLong })
   })
 
+  it("names the quota that throttles a consumer", async () => {
+    await create("reports")
+    await admin().alterQuotas({ entity: { clientId: "limited" }, set: { consumer_byte_rate: 1_000 } })
+    await consume(site, { group: "readers", topic: "reports", client: "limited" })
+    // A node serves one response above the quota's burst, and then throttles the client for its excess.
+    await admin().produce({ topic: "reports", records: [{ value: "x".repeat(13_000) }] })
+    await follow(admin, "reports", 0).committed()
+    await admin().produce({ topic: "reports", records: [{ value: "late" }] })
+    const late = follow(admin, "reports", 1)
+    await late.held("quota")
+    expect(waitFor(await late.committed(), "quota")).toMatchObject({ isOngoing: false, durationMs: isLong })
+  })
+
   it("times an offset that a transaction commits at the transaction's end", async () => {
     await create("inputs")
     await admin().produce({ topic: "inputs", records: [{ value: "a" }] })

@@ -5,7 +5,7 @@
  * groups have those, the fetches only bound the time.
  */
 import { plural } from "../text/Plural.ts"
-import type { Client, GroupFacts, LogFacts, Served } from "./WayFacts.ts"
+import type { Client, GroupFacts, LogFacts, Served, ThrottledReader } from "./WayFacts.ts"
 import type { GroupWay, Way, WayTime, WayWait } from "./WayRpcs.ts"
 import { isExact, passed, timeless, waitOf } from "./WayTimes.ts"
 
@@ -27,7 +27,7 @@ const sightings = (logs: ReadonlyArray<LogFacts>, list: "fetches" | "acknowledgm
     .flatMap((log) => log[list].map((served) => ({ ...served, node: log.node })))
     .toSorted((a, b) => a.earliestMs - b.earliestMs)
 
-const isOf = ({ shareGroup, clients }: GroupFacts, served: Served): boolean =>
+const isOf = ({ shareGroup, clients }: GroupFacts, served: Served | ThrottledReader): boolean =>
   shareGroup === served.shareGroup &&
   (shareGroup !== null || clients.some(({ clientId, host }) => clientId === served.clientId && host === served.host))
 
@@ -101,6 +101,30 @@ function idleUntil({ periods, movedMs, shareGroup }: GroupFacts, { fetched }: Pr
   return isUnfetched && (movedMs ?? Number.POSITIVE_INFINITY) > fromMs ? fromMs : 0
 }
 
+/** Returns the throttle of the connection that fetched the record for the group, or that last fetched earlier ones. */
+function throttleOf({ logs, groups }: Sources, group: GroupFacts, { fetched, fetch }: Progress) {
+  const isCause = ({ hasRecord, servedMs }: ThrottledReader): boolean =>
+    hasRecord ? servedMs === fetch?.earliestMs : fetched.state === "pending"
+  return logs
+    .flatMap(({ throttledReaders }) => throttledReaders)
+    .filter((reader) => isCause(reader) && groups.every((one) => isOf(one, reader) === (one === group)))
+    .toSorted((a, b) => b.servedMs - a.servedMs)[0]
+}
+
+/** Takes a throttle's time out of the waits for the fetch, starting with the last. */
+function withThrottle(waits: ReadonlyArray<WayWait>, throttle: ThrottledReader | undefined): ReadonlyArray<WayWait> {
+  if (throttle === undefined) return waits
+  let leftMs = throttle.durationMs
+  const shortened = waits.toReversed().map((wait) => {
+    const takenMs = Math.min(leftMs, wait.durationMs!)
+    leftMs -= takenMs
+    return { ...wait, durationMs: wait.durationMs! - takenMs, isOngoing: wait.isOngoing && !throttle.isOngoing }
+  })
+  const { isOngoing, durationMs } = throttle
+  const details = { cause: "quota", text: "a quota that throttled the consumer", isOngoing } as const
+  return [...shortened.toReversed(), waitOf(durationMs - leftMs, { ...details, isLowerBound: waits[0]!.isLowerBound })]
+}
+
 function backlogText(offset: number, { offsetThen, movedMs, shareGroup }: GroupFacts): string {
   const ahead = offset - (offsetThen ?? offset)
   const text = `a backlog of ${ahead > 0 ? plural(ahead, "earlier offset") : "earlier records"}`
@@ -108,7 +132,8 @@ function backlogText(offset: number, { offsetThen, movedMs, shareGroup }: GroupF
 }
 
 /** Divides the time from readable to committed. A rebalance or a lack of members takes precedence over the rest. */
-function waitsOf({ offset, durable, readable }: Sources, group: GroupFacts, progress: Progress): Array<WayWait> {
+function waitsOf(sources: Sources, group: GroupFacts, progress: Progress): Array<WayWait> {
+  const { offset, durable, readable } = sources
   const { fetched, committed, fetch } = progress
   // Only a read_uncommitted consumer gets a record before it is readable.
   const isEarly =
@@ -136,15 +161,18 @@ function waitsOf({ offset, durable, readable }: Sources, group: GroupFacts, prog
     const isOngoing = isPending && to === toMs && lasting === undefined
     return waitOf(to - from - within(from, to), { cause, text, isLowerBound, isOngoing })
   }
+  const untilFetch = [
+    between(knownMs, idleMs, "consumer", "a consumer that committed nothing until the members changed"),
+    between(idleMs, backlogMs, "backlog", backlogText(offset, group)),
+    between(backlogMs, fetchedMs, "consumer", "the consumer to fetch it")
+  ]
   const inFetch = offset - (fetch?.from ?? offset)
   const finish = `the consumer to ${fetched.earliestMs === null ? "fetch, handle" : "handle"} and commit it`
   return [
     waitOf(knownMs - fromMs, { cause: "unknown", text: `something that node ${group.node} does not remember` }),
     inPeriods("no-member", "a consumer: the group had no member"),
     inPeriods("rebalance", "a rebalance"),
-    between(knownMs, idleMs, "consumer", "a consumer that committed nothing until the members changed"),
-    between(idleMs, backlogMs, "backlog", backlogText(offset, group)),
-    between(backlogMs, fetchedMs, "consumer", "the consumer to fetch it"),
+    ...withThrottle(untilFetch, throttleOf(sources, group, progress)),
     between(fetchedMs, toMs, "consumer", inFetch > 0 ? `${finish}, after ${inFetch} earlier in the same fetch` : finish)
   ].filter(({ durationMs }) => durationMs! > 0)
 }

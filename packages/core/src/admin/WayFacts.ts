@@ -21,6 +21,19 @@ const Served = Struct({
 })
 export type Served = typeof Served.Type
 
+/** How long a quota throttled a reader of the partition, from when the record was readable until the reader got it. */
+const ThrottledReader = Struct({
+  ...client,
+  shareGroup: NullOr(Finite),
+  /** When it got the record, or else when it last got earlier ones. */
+  servedMs: Finite,
+  hasRecord: Flag,
+  /** A lower bound, if rows have merged. */
+  durationMs: Finite,
+  isOngoing: Flag
+})
+export type ThrottledReader = typeof ThrottledReader.Type
+
 export const LogFacts = Struct({
   node: Int,
   nowMs: Finite,
@@ -35,6 +48,7 @@ export const LogFacts = Struct({
   /** The first fetch of each connection. */
   fetches: List(Served),
   acknowledgments: List(Served),
+  throttledReaders: List(ThrottledReader),
   /** Whether there were more of them than these lists hold. */
   hasMoreFetches: Flag,
   /** The node knows all fetches since then. */

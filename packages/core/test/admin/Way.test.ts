@@ -28,7 +28,7 @@ const served = (atMs: number, more: Partial<Served> = {}): Served => ({
 const log = (more: Partial<LogFacts> = {}): LogFacts => ({
   ...{ node: 1, nowMs: NOW, stored: [{ ...at(4_000), leaderEpoch: 3, heldMs: 0 }], throttled: null },
   ...{ durable: { ...at(4_010), by: 2 }, stable: null, fetches: [served(4_020)], acknowledgments: [] },
-  ...{ hasMoreFetches: false, fetchesSinceMs: 0, leader: LEADER },
+  ...{ throttledReaders: [], hasMoreFetches: false, fetchesSinceMs: 0, leader: LEADER },
   ...more
 })
 const group = (more: Partial<GroupFacts> = {}): GroupFacts => ({
@@ -149,6 +149,23 @@ describe("in a group", () => {
     expect(groupCauses({ fetches: [served(9_020)] }, { ...committedAt(9_030), periods })).toEqual([
       ...["no-member 2000", "rebalance 3000", "consumer 10", "consumer 10"]
     ])
+  })
+
+  it("takes the throttle of its own connection out of the time until the fetch", () => {
+    const reader = { ...SHOP, shareGroup: null, servedMs: 9_000, hasRecord: true, durationMs: 4_000, isOngoing: false }
+    const late = { ...committedAt(9_010), offsetThen: 6, earlierMs: 6_010 }
+    const causesWith = (more: object) =>
+      groupCauses({ fetches: [served(9_000, { from: null })], throttledReaders: [{ ...reader, ...more }] }, late)
+    expect(causesWith({})).toEqual(["backlog 990", "quota 4000", "consumer 10"])
+    expect(causesWith({ durationMs: 50_000 })).toEqual(["quota 4990", "consumer 10"])
+    for (const other of [{ clientId: "other" }, { servedMs: 9_500 }, { hasRecord: false }])
+      expect(causesWith(other)).toEqual(["backlog 2000", "consumer 2990", "consumer 10"])
+    const logs = [log({ fetches: [], throttledReaders: [{ ...reader, hasRecord: false, isOngoing: true }] })]
+    expect(viewOf(way({ logs, groups: [group(PENDING)] })).waits).toContain(
+      "In group payments, waited 4.00 s so far for a quota that throttled the consumer."
+    )
+    const twins = way({ logs, groups: [group(PENDING), group({ ...PENDING, group: "twin" })] })
+    expect(causes(twins.groups[0]!.waits)).toEqual(["consumer 55990"])
   })
 
   it("does not call the silence of a crashed member a backlog", () => {

@@ -79,6 +79,7 @@ export class ResponseWait {
     this.#connection = connection
     this.#recorder = recorder
     this.#texts = texts
+    if (texts.stage === "throttle") recorder.passages.throttling(connection, this.#sinceMicros)
   }
 
   /** Attributes the wait to the request that completed last. Call it after responses were written. */

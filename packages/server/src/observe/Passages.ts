@@ -17,6 +17,8 @@ import { OffsetHistory, type Passage } from "./OffsetHistory.ts"
 export const Step = { stored: 0, throttled: 1, durable: 2, stable: 3, fetched: 4, acknowledged: 5 } as const
 export type Step = (typeof Step)[keyof typeof Step]
 const STEPS = 6
+/** The key of readers' throttles, which belong to no log. `from` and `end` add up their time, and `detail` is their end. */
+const THROTTLES = -100
 
 export const OWN_DISK = -1
 export const NAME_LENGTH_MAX = 128
@@ -32,6 +34,13 @@ export interface Reader {
   readonly host: string
   /** The `textHash` of its share group. Other fetches name no group. */
   readonly group: number | undefined
+}
+
+/** One throttle, or several that follow each other. `totalMicros` leaves out the time between them. */
+export interface Throttles {
+  readonly fromMicros: number
+  readonly toMicros: number
+  readonly totalMicros: number
 }
 
 interface Asking {
@@ -66,7 +75,8 @@ export class Passages {
   readonly #writes = new OffsetHistory<Reader>()
   readonly #reads = new OffsetHistory<Reader>()
   readonly #readers = new WeakMap<object, Reader>()
-  readonly #throttles = new WeakMap<object, { fromMicros: number; toMicros: number }>()
+  readonly #throttles = new WeakMap<object, { fromMicros: number; toMicros: number; totalMicros: number }>()
+  readonly #throttledSince = new Map<object, number>()
   #throttlesMatterUntil = 0
   #readerCount = 0
   readonly #recording: { readonly enabled: boolean }
@@ -86,12 +96,34 @@ export class Passages {
     this.#writes.add(logId * STEPS + Step.throttled, 0, baseOffset, endOffset, throttle.toMicros, throttle.fromMicros)
   }
 
+  /** Records that a quota begins to throttle a connection. `throttled` must follow. */
+  throttling(connection: object, nowMicros: number): void {
+    this.#throttledSince.set(connection, nowMicros)
+  }
+
   /** Records that a quota has kept the node from reading a connection. */
   throttled(connection: object, fromMicros: number, toMicros: number): void {
-    const throttle = this.#throttles.getOrInsertComputed(connection, () => ({ fromMicros, toMicros }))
+    const throttle = this.#throttles.getOrInsertComputed(connection, () => ({ fromMicros, toMicros, totalMicros: 0 }))
     if (fromMicros - throttle.toMicros > THROTTLE_GAP_MICROS) throttle.fromMicros = fromMicros
     throttle.toMicros = toMicros
     this.#throttlesMatterUntil = toMicros + THROTTLE_REACH_MICROS
+    this.#throttledSince.delete(connection)
+    const [reader, before] = [this.#readers.get(connection), throttle.totalMicros]
+    throttle.totalMicros += toMicros - fromMicros
+    if (reader) this.#reads.add(THROTTLES, reader.number, before, throttle.totalMicros, fromMicros, toMicros)
+  }
+
+  /** Returns the throttles of readers by their number, including those that last. */
+  throttlesOfReaders(nowMicros: number): ReadonlyMap<number, ReadonlyArray<Throttles>> {
+    const found = new Map<number, Array<Throttles>>()
+    for (const { who, from, end, firstMicros, detailMax } of this.#reads.of(THROTTLES))
+      found.getOrInsert(who, []).push({ fromMicros: firstMicros, toMicros: detailMax, totalMicros: end - from })
+    for (const [connection, fromMicros] of this.#throttledSince) {
+      const lasting = { fromMicros, toMicros: nowMicros, totalMicros: nowMicros - fromMicros }
+      const reader = this.#readers.get(connection)
+      if (reader) found.getOrInsert(reader.number, []).push(lasting)
+    }
+    return found
   }
 
   /** Records that a leader's high watermark has moved, because of a follower's acknowledgment or `OWN_DISK`. */

@@ -123,8 +123,8 @@ const wayOf = Effect.fnUntraced(function* (
   // A group may have fetched and committed the record since the logs were asked. Its commit must not lack that fetch.
   const later = groups.some(({ isDone }) => isDone) ? yield* nodes.ask("WayInLog", { topicId, partition, offset }) : []
   const current = logs.map((log) => {
-    const { fetches, acknowledgments } = later.find(({ node }) => node === log.node) ?? log
-    return { ...log, fetches, acknowledgments }
+    const { fetches, acknowledgments, throttledReaders } = later.find(({ node }) => node === log.node) ?? log
+    return { ...log, fetches, acknowledgments, throttledReaders }
   })
   const allGaps = [...nodes.problems.values(), ...gaps]
   return assembleWay({ ...sources, logs: current, topic, partition, transaction, groups, isVisible, gaps: allGaps })

@@ -14,6 +14,7 @@ import { PeerRpc } from "../../peer/PeerRpc.ts"
 import type { Partition } from "../../replication/Partition.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { boundsOf, type GroupQuery, groupFactsIn, type ToMs } from "./GroupFacts.ts"
+import { throttledReaders } from "./ThrottledReaders.ts"
 
 /** The limits of one node's response. */
 const FETCHES_MAX = 500
@@ -65,7 +66,10 @@ function historyOf(
   const bounds = (row: Row): Bounds => boundsOf(row, offset, toMs)
   const newest = (step: Step): Row | undefined => passages.of(step, logId, offset).at(-1)
   const [throttled, durable, stable] = [newest(Step.throttled), newest(Step.durable), newest(Step.stable)]
-  const fetches = servedIn(passages.of(Step.fetched, logId), offset, toMs)
+  const fetchRows = passages.of(Step.fetched, logId)
+  const fetches = servedIn(fetchRows, offset, toMs)
+  const readable = stable ?? durable
+  const query = readable && { fetches: fetchRows, offset, readableMs: bounds(readable).latestMs, toMs }
   const by = durable && detailOf(durable, offset)
   return {
     stored: passages.of(Step.stored, logId, offset).map((row) => {
@@ -79,6 +83,7 @@ function historyOf(
     stable: stable ? { ...bounds(stable), firstOffset: detailOf(stable, offset) } : null,
     fetches: fetches.slice(0, FETCHES_MAX),
     acknowledgments: servedIn(passages.of(Step.acknowledged, logId, offset), offset, toMs).slice(0, FETCHES_MAX),
+    throttledReaders: query ? throttledReaders(passages, query).slice(0, FETCHES_MAX) : [],
     hasMoreFetches: fetches.length > FETCHES_MAX
   }
 }

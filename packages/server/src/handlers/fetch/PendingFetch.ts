@@ -464,6 +464,8 @@ export class PendingFetch implements EndOfTickTask, Handling {
     this.#end()
     this.#context.release()
     this.#services.sessions.drop(this.#context)
+    // A throttle counts for a record's way only if its connection is known as a reader.
+    this.#noteFetched([])
     this.#record(monotonicMicros(), ErrorCode.NONE, partition)
     this.#services.measures.requested(this.#request, this.#request.topic ?? null, pauseMs)
     const response = { sessionId: incremental ? sessionId : 0, throttleTimeMs: pauseMs, responses: [] }
