@@ -49,14 +49,17 @@ function fetchedOf(sources: Sources, group: GroupFacts, own: ReadonlyArray<Sight
   if (first === undefined) {
     if (lack !== undefined) return timeless("unknown", lack)
     const note = group.shareGroup === null ? "no fetch has the client ID and host of a member" : "it was not delivered"
-    if (group.isDone) return timeless(group.shareGroup === null ? "unknown" : "never", note)
-    return timeless(sources.state === "deleted" || sources.state === "removed" ? "never" : "pending", note)
+    if (group.isDone && group.shareGroup === null) return timeless("unknown", `${note}, so it may have been skipped`)
+    return timeless(
+      group.isDone || sources.state === "deleted" || sources.state === "removed" ? "never" : "pending",
+      note
+    )
   }
   if (!sources.groups.some((other) => other !== group && own.some((served) => isOf(other, served)))) {
     if (lack === undefined) return passed(first, first.node, byClient(first))
     return passed({ latestMs: first.latestMs }, first.node, `${byClient(first)}, or earlier: ${lack}`)
   }
-  const note = `members of several groups have the client ID ${JSON.stringify(first.clientId)} at ${first.host}`
+  const note = `several groups use the client ID ${JSON.stringify(first.clientId)} at ${first.host}; give each its own`
   const before = own.filter(({ earliestMs }) => earliestMs <= (group.commit?.latestMs ?? Number.POSITIVE_INFINITY))
   if (!group.isDone || before.length === 0 || lack !== undefined) return timeless("unknown", note)
   const latestMs = Math.max(...before.map((served) => served.latestMs))
@@ -71,7 +74,8 @@ function committedOf(sources: Sources, group: GroupFacts): WayTime {
     if (last !== undefined) return passed(last, last.node, `acknowledged ${byClient(last)}`)
     return passed({}, null, whyFetchesLack(sources) ?? "it was skipped or given up, without an acknowledgment")
   }
-  if (commit !== null) return passed(commit, node, commit.isFirst ? "the group's first commit in this partition" : "")
+  if (commit !== null)
+    return passed(commit, node, commit.isFirst ? "the group had no offset in this partition before" : "")
   const note = `node ${node} remembers the group's commits only since then`
   return passed({ latestMs: group.sinceMs }, node, note)
 }
@@ -183,13 +187,15 @@ export function groupWays(sources: Sources): Pick<Way, "groups" | "otherFetches"
     (served) => served.shareGroup === null && !sources.groups.some((group) => isOf(group, served))
   )
   const isForConsumers = sources.state !== "aborted" && sources.state !== "marker"
-  const isEveryFetchKnown = others.length === 0 && whyFetchesLack(sources) === undefined
+  const isEveryFetchKnown = whyFetchesLack(sources) === undefined
   const wayOf = (group: GroupFacts): GroupWay => {
     const own = fetches.filter((served) => isOf(group, served))
     const [fetched, committed] = [fetchedOf(sources, group, own), committedOf(sources, group)]
     const isCertain = fetched.earliestMs !== null && fetched.latestMs === own[0]?.latestMs
     // A reset, or a consumer that starts at the end, commits beyond a record that it has not waited for.
-    const mayBeSkipped = group.isDone && own.length === 0 && isEveryFetchKnown
+    // Another client's fetch may be that of the group only if the group has no known members.
+    const isUnfetched = own.length === 0 && isEveryFetchKnown && (others.length === 0 || group.clients.length > 0)
+    const mayBeSkipped = group.isDone && isUnfetched
     const progress = { fetched, committed, fetch: isCertain ? own[0] : undefined }
     const waits = isForConsumers && !mayBeSkipped ? waitsOf(sources, group, progress) : []
     return { group: group.group, fetched, committed, waits }

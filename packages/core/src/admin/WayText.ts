@@ -96,4 +96,4 @@ export const searchText = (
 ): string =>
   `Found ${ways.length === 0 ? "no record" : plural(ways.length, "record")} of trace ${traceId}. ` +
   `Searched ${sizeText(searched.bytes)} in ${plural(searched.topics, "topic")}, ` +
-  `and no record with a timestamp before ${dateText(searched.fromMs)}.`
+  `back to the timestamp ${dateText(searched.fromMs)}.`

@@ -178,6 +178,8 @@ describe("in a group", () => {
 
   it("has no waits for a record that the group has skipped, or that was aborted", () => {
     expect(groupCauses({ fetches: [] }, {})).toEqual([])
+    const fetches = [served(4_020, { clientId: "chronik-effect-cli" })]
+    expect([groupCauses({ fetches }, {}), groupCauses({ fetches }, { clients: [] })]).toEqual([[], ["consumer 20"]])
     const logs = [log({ leader: { ...LEADER, abortedProducers: [7] } })]
     expect(way({ logs, record: { ...RECORD, transactionalProducer: 7 } }).groups[0]!.waits).toEqual([])
   })

@@ -37,7 +37,7 @@ const findOpen = Effect.fnUntraced(function* (
   if (state !== "Ongoing") {
     const advice = state.startsWith("Prepare")
       ? "Its transaction ends by itself once all its partitions accept writes."
-      : "If it still blocks consumers, look for a hanging transaction."
+      : 'If consumers are still blocked, run "chronik-effect transaction find-hanging".'
     const message = `The transactional ID "${transactionalId}" has no open transaction: its state is ${state}. ${advice}`
     return yield* new ClientError({ kind: "broker", code: ErrorCode.RESOURCE_NOT_FOUND, retriable: false, message })
   }

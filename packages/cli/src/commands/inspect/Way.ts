@@ -46,6 +46,8 @@ function printTrace(parsed: Parsed, text: string, group: string | undefined): Pr
     }
     print(searchText(found, dateText))
     for (const gap of found.gaps) warn(gap)
+    if (found.ways.length === 0 && found.gaps.length === 0)
+      warn("Check the ID, and that the producer adds a traceparent header. To search older records, pass --since.")
   })
 }
 
