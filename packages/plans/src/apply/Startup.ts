@@ -1,15 +1,19 @@
 /**
  * Applies a file while a broker starts. No person is there to confirm, so it never prunes, deletes records or makes a
  * likely mistake. A cluster that has drifted from the file must still start, so such changes are only skipped. A new
- * topic or ACL is not skipped, because clients would then run without it. Its likely mistake stops the start.
+ * topic or ACL is not skipped, because clients would then run without it. Its likely mistake stops the start. An allow
+ * rule that matches nothing grants nothing, so it is applied with a warning.
  */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
+import { Permission } from "@chronik-effect/core/security/Acl.ts"
 import type { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import { isWarning } from "../engine/Plan.ts"
+import { missesOf } from "../kinds/AclMisses.ts"
 import { creationFindings } from "./Creations.ts"
 import { differenceOf } from "./Difference.ts"
 import { driftOf } from "./Drift.ts"
@@ -19,7 +23,7 @@ import { type Remark, remarkOf } from "./Reasons.ts"
 import { loweringWarnings } from "./Replicas.ts"
 import { among, firstFindings, mistakesFailure, notAmong, remarkLines, stepText } from "./Report.ts"
 import { configMistakes, review } from "./Review.ts"
-import { type Declared, NO_PRUNING } from "./State.ts"
+import { type Declared, NO_PRUNING, ofKind, type Step } from "./State.ts"
 import { type FileSource, readStateFile, type StateFile } from "./StateFile.ts"
 import { type Survey, survey } from "./Survey.ts"
 
@@ -47,6 +51,11 @@ export function readForStart(source: FileSource): StateFile {
   ])
 }
 
+const missesIn = (steps: ReadonlyArray<Step>, permission: Permission): ReadonlyArray<Remark & Finding> =>
+  ofKind(steps, "createAcl")
+    .filter(({ acl }) => acl.permission === permission)
+    .flatMap(({ acl, line }) => missesOf(acl).map((miss) => ({ ...miss, line })))
+
 /** Returns a function that applies the result of `readForStart`, and returns the changes. */
 export function loadForStart(
   read: StateFile,
@@ -72,14 +81,18 @@ export function loadForStart(
     const plans = yield* plansOf(client, declared, steps)
     const losses = lossesOf(steps, plans)
     const ofCreations = yield* creationFindings(client, validated)
-    const doubts = plans.flatMap(({ steps: [step], plan }) =>
-      // The node's own access does not depend on ACLs.
-      plan.findings.flatMap((one) => (step && isWarning(one) && one.reason._tag !== "lockout" ? { step, ...one } : []))
+    const denialMisses = missesIn(steps, Permission.DENY)
+    const misses = [...denialMisses, ...missesIn(steps, Permission.ALLOW)]
+    const findings = plans.flatMap(({ steps: [step], plan }) =>
+      step === undefined ? [] : notAmong(misses, plan.findings).map((one) => ({ ...one, step, line: step.line }))
     )
+    // The node's own access does not depend on ACLs.
+    const doubts = findings.filter((one) => isWarning(one) && one.reason._tag !== "lockout")
     const obstacles = [
       ...(steps.some(isChange) ? read.gaps.filter(isWarning).map((gap) => ({ ...gap, line: 0 })) : []),
       ...among(read.warnings, ofCreations),
-      ...doubts.flatMap(({ step, ...one }) => (step.kind === "createAcl" ? { ...one, line: step.line } : []))
+      ...denialMisses.filter(isWarning),
+      ...doubts.filter(({ step }) => step.kind === "createAcl")
     ]
     if (obstacles.length > 0) return yield* Effect.fail(mistakesFailure(sources, obstacles, ADVICE))
     const doubtful = new Set(doubts.map(({ step }) => step)).difference(losses)
@@ -90,11 +103,8 @@ export function loadForStart(
       ...(drift?.warnings ?? []),
       ...conflicts,
       ...warnings,
-      ...plans.flatMap(({ steps: [step], plan }) =>
-        step === undefined || losses.has(step)
-          ? []
-          : plan.findings.flatMap((finding) => (finding.level === "unknown" ? [] : { ...finding, line: step.line }))
-      ),
+      ...misses,
+      ...findings.filter(({ step, level }) => !losses.has(step) && level !== "unknown"),
       ...Array.from(losses, (step) => remarkOf(step.line, { _tag: "loss-skipped", change: stepText(step) })),
       ...Array.from(doubtful, (step) => remarkOf(step.line, { _tag: "mistake-skipped", change: stepText(step) }))
     ])

@@ -67,6 +67,19 @@ test("a start skips a likely mistake in a change, and fails for one in a new top
   expect(await exportOf(fork)).not.toContain("configs:")
 })
 
+test("a start applies an allow rule that matches nothing, and fails at the line of such a deny rule", async () => {
+  const config = { "authorizer.class.name": "standard", "super.users": "User:ANONYMOUS" }
+  const acls = [
+    "acls:",
+    "  - { principal: zoë, topic: orders, operations: [write], deny: true }",
+    "  - { principal: alice, topic: my orders, operations: [read], deny: false }"
+  ].join("\n")
+  await using broker = await startBroker({ config, apply: fileWith(acls) })
+  expect(await exportOf(broker)).toMatch(/zoë.*my orders|my orders.*zoë/s)
+  const denying = startBroker({ config, apply: fileWith(acls.replace("false", "true")) })
+  await expect(denying).rejects.toThrow(/:3: The name "my orders" matches no topic/)
+})
+
 test("a shorter retention of an empty topic needs no confirmation", async () => {
   await using broker = await startBroker({ topics: ["orders"] })
   const file = fileWith("topics: { orders: { configs: { retention.ms: 1h } } }")
