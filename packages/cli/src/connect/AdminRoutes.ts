@@ -31,7 +31,7 @@ export interface Protection {
   readonly usesTls: boolean
   /** What the command would send. A token or a PLAIN password is `exposed`: the Kafka port has got it as it is. */
   readonly secret: "none" | "key" | "password" | "exposed"
-  /** The hosts that the user has passed. */
+  /** The hosts that the user has passed with -b. */
   readonly namedHosts: ReadonlyArray<string>
   /** Whether traffic to a host stays on this machine. */
   readonly isLocal: (host: string) => boolean

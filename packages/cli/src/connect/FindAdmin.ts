@@ -93,7 +93,8 @@ async function allRoutes(parsed: Parsed, { ports }: Cluster, secrets: Secrets): 
   const local = await localHostsOf(ports.flatMap(({ kafkaHost, admin }) => [kafkaHost, admin?.host ?? kafkaHost]))
   const protection: Protection = {
     ...secrets,
-    namedHosts: (parseBootstrap(bootstrapOf(parsed)) ?? []).map(({ host }) => host),
+    // A variable or a file names a cluster for all commands, and the key may be meant for another node.
+    namedHosts: (parseBootstrap(parsed.flags.get("bootstrap-server")?.[0] ?? "") ?? []).map(({ host }) => host),
     isLocal: (host) => isLoopbackHost(host) || local.has(host)
   }
   return ports.map((port) => routesOf(port, protection))

@@ -1,5 +1,8 @@
-import { expect, it } from "vitest"
+import type { NodeClients } from "@chronik-effect/admin/NodeClient.ts"
+import { expect, it, onTestFinished, vi } from "vitest"
+import type { Parsed } from "../../src/args/Command.ts"
 import { type Protection, routesOf } from "../../src/connect/AdminRoutes.ts"
+import { findAdminPort } from "../../src/connect/FindAdmin.ts"
 
 const routes = (kafkaHost: string, host: string | undefined, protection: Partial<Protection> = {}) => {
   const found = routesOf(
@@ -29,4 +32,17 @@ it("without TLS, keeps a password on this machine, and a key with the hosts that
   expect(routes("named", "inner", { secret: "key" })).toBe("http://named:9")
   expect(routes("other", "other", { secret: "key" })).toContain("admin key would go to other:9 in clear text")
   expect(routes("other", "other", { secret: "exposed" })).toBe("http://other:9")
+})
+
+it("sends the key in clear text to a host of -b, but not to one of a variable", async () => {
+  const host = "192.0.2.1"
+  vi.stubEnv("CHRONIK_BOOTSTRAP_SERVER", host)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const cluster = { clusterId: "c", ports: [{ node: 1, kafkaHost: host, admin: { host, port: 9 } }] }
+  // It opens no connection.
+  const clients = { identify: async () => 1 } as unknown as NodeClients
+  const find = (flags: Parsed["flags"]) =>
+    findAdminPort({ flags } as Parsed, cluster, clients, { usesTls: false, secret: "key" })
+  expect(await find(new Map([["bootstrap-server", [host]]]))).toBe(`http://${host}:9`)
+  await expect(find(new Map())).rejects.toThrow("admin key would go to 192.0.2.1:9 in clear text")
 })
