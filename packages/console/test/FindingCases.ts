@@ -87,6 +87,9 @@ async function ignoresOuterSpaces(tab: SecuredTab): Promise<void> {
   await tab.open("topics/pasted")
   await page.getByLabel("Search keys").fill(" order-2 ")
   await tab.expectTexts(".records .value", ["order-2"])
+  await tab.open("fibers", "Fibers")
+  await page.getByLabel("Search fibers").fill(" partition pasted-0 ")
+  await tab.expectTexts(".fiber .code", ["partition pasted-0"])
 }
 
 async function keepsSearchBetweenTabs(tab: SecuredTab): Promise<void> {
@@ -143,7 +146,7 @@ export function findingCases(tab: () => SecuredTab): void {
   it("says that an export lacks an unavailable partition", () => namesMissingPartition(tab()))
   it("filters by a text anywhere in JSON or Avro, and by a header with a dot in its name", () =>
     filtersWholeValues(tab()))
-  it("ignores the spaces around a search for topics or records", () => ignoresOuterSpaces(tab()))
+  it("ignores the spaces around a search for topics, records or fibers", () => ignoresOuterSpaces(tab()))
   it("keeps a search while another tab of the topic is open", () => keepsSearchBetweenTabs(tab()))
   it("exports text that looks like a date, a truth value or an error as text", () => guardsCsv(tab()))
   it("says that a link names a record of a deleted topic with the same name", () => noticesNewTopic(tab()))

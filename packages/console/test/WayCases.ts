@@ -23,6 +23,9 @@ export function wayCases(sessionOf: () => Session): void {
     await session.expectTexts("main td:nth-child(3)", [time, time, time, time, "not yet", "not yet"])
     await session.expectTexts("main td:nth-child(2) a", [group, group])
     await session.expectNoMarkup()
+    const link = page.url()
+    const { topicId } = await session.call<{ readonly topicId: string }>("RecordRanges", { topic })
+    await page.locator(`a[href$="?record=0:0&topicId=${encodeURIComponent(topicId)}"]`).waitFor()
 
     await session.open("requests")
     await page.getByRole("link", { name: "Find a record by its trace ID" }).click()
@@ -33,5 +36,11 @@ export function wayCases(sessionOf: () => Session): void {
     await page.keyboard.press("Enter")
     await page.getByText(`Found 1 record of trace ${TRACE_ID}.`).waitFor()
     await session.expectTexts("main h2", ["Record followed:0:0"])
+
+    await session.call("DeleteTopic", { topic })
+    await session.call("CreateTopic", { topic, partitions: 1 })
+    await session.call("Produce", { topic, records })
+    await page.goto(link)
+    await page.getByRole("alert").getByText("of an earlier topic with this name").waitFor()
   })
 }

@@ -9,14 +9,6 @@ export type Route = ReadonlyArray<string>
 export const hrefOf = (...place: ReadonlyArray<string | number>): string =>
   `#/${place.map((part) => encodeURIComponent(part)).join("/")}`
 
-/** Links to one record. `settings` are further parameters of the record browser. */
-export const recordHref = (
-  topic: string,
-  partition: number,
-  offset: number,
-  settings: ReadonlyArray<string> = []
-): string => [`${hrefOf("topics", topic)}?record=${partition}:${offset}`, ...settings].join("&")
-
 /** A page's settings follow its route, after `?`. */
 export const currentQuery = (): URLSearchParams => new URLSearchParams(location.hash.replace(/^[^?]*/, ""))
 

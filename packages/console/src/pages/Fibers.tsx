@@ -25,7 +25,7 @@ export function FibersPage() {
   const [search, setSearch] = useState("")
   const { value, error } = useCall("Fibers", { search, limit: SHOWN }, POLL_MS)
   // A search shows all its matches.
-  const hides = !internal.isShown && search === ""
+  const hides = !internal.isShown && search.trim() === ""
   const fibers = value?.fibers.filter((fiber) => !(hides && isQuietInternal(fiber))) ?? []
   return (
     <>

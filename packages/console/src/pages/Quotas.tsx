@@ -15,7 +15,7 @@ export function Quotas({ search }: { readonly search: string }) {
   const [limit, setLimit] = useState(PAGE_SIZE)
   const rows = value.flatMap(({ entity: { user, clientId, ip }, values }) => {
     const who = [user, clientId, ip].map((name) => (name === null ? "(default)" : (name ?? "–")))
-    if (!who.some((name) => name.toLowerCase().includes(search.toLowerCase()))) return []
+    if (!who.some((name) => name.toLowerCase().includes(search.trim().toLowerCase()))) return []
     return Object.entries(values).map(([key, amount = 0]) => [...who, key, valueText(key, amount)])
   })
   return (

@@ -4,12 +4,13 @@ import { useState } from "preact/hooks"
 import type { Payload, Success } from "../api/Calls.ts"
 import { useCallIf, useItems } from "../api/Hooks.ts"
 import { count, formatTime, plural } from "../model/Format.ts"
-import { recordHref } from "../model/Route.ts"
 import { ChoiceField, Field } from "../parts/Fields.tsx"
 import { Problem } from "../parts/Notes.tsx"
 import { ALL_ROWS } from "../parts/Order.ts"
 import { type Change, PlanDialog } from "../parts/PlanDialog.tsx"
 import { SCROLLABLE } from "../parts/Scrollable.ts"
+import { useTopicId } from "../records/TopicId.ts"
+import { recordLink } from "../records/View.ts"
 import { withVisibleControls } from "../text/Bytes.ts"
 
 interface Props {
@@ -126,6 +127,7 @@ export function SkipRecord({
     readable: true
   })
   const record = items?.[0]
+  const topicId = useTopicId(topic)
   const hasMoved = !view.positions.some(
     (one) => one.topic === topic && one.partition === partition && one.committed === committed
   )
@@ -163,8 +165,7 @@ export function SkipRecord({
             {committed === null
               ? "The group has no commit here. The partition's first record is at"
               : "The group's next record is at"}{" "}
-            <a href={recordHref(topic, partition, record.offset)}>offset {count(record.offset)}</a> (
-            {formatTime(record.timestampMs)}):
+            <a href={recordLink(record, topicId)}>offset {count(record.offset)}</a> ({formatTime(record.timestampMs)}):
           </p>
           <pre {...SCROLLABLE} class="text">
             {withVisibleControls(

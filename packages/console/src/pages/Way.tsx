@@ -4,10 +4,12 @@ import { searchText, TRACE_ID_RULE, traceIdIn, wayView } from "@chronik-effect/c
 import { useState } from "preact/hooks"
 import { useCall } from "../api/Hooks.ts"
 import { formatTime } from "../model/Format.ts"
-import { goTo, hrefOf, type Route, recordHref } from "../model/Route.ts"
+import { currentQuery, goTo, hrefOf, type Route } from "../model/Route.ts"
 import { Choice, Search } from "../parts/Fields.tsx"
 import { Findings, Problem, Waiting } from "../parts/Notes.tsx"
 import { Table } from "../parts/Table.tsx"
+import { useTopicId } from "../records/TopicId.ts"
+import { recordLink } from "../records/View.ts"
 import { withVisibleControls } from "../text/Bytes.ts"
 
 const HOUR_MS = 3_600_000
@@ -24,7 +26,18 @@ const Gaps = ({ gaps }: { readonly gaps: ReadonlyArray<string> }) => (
   <Findings findings={gaps.map((message) => ({ message }))} />
 )
 
+/** It differs for the record of a topic that was created again, so that the section reads the topic's id again. */
+const keyOf = ({ topic, partition, offset, created }: Way): string =>
+  [topic, partition, offset, created.latestMs].join()
+
 function WaySection({ way }: { readonly way: Way }) {
+  const [topicId, linkedTopicId] = [useTopicId(way.topic), currentQuery().get("topicId")]
+  if (topicId !== undefined && linkedTopicId !== null && linkedTopicId !== topicId)
+    return (
+      <p class="problem" role="alert">
+        The link names a record of an earlier topic with this name, which has been deleted.
+      </p>
+    )
   const { title, origin, rows, waits } = wayView(way, dateText)
   const traceId = traceIdIn(way.traceparent ?? "")
   return (
@@ -46,7 +59,7 @@ function WaySection({ way }: { readonly way: Way }) {
       <p class="soft">{origin}</p>
       <Gaps gaps={way.gaps} />
       <p class="tools">
-        <a href={recordHref(way.topic, way.partition, way.offset)}>Show the record</a>
+        <a href={recordLink(way, topicId)}>Show the record</a>
         {traceId !== undefined && <a href={hrefOf("ways", traceId)}>All records of its trace</a>}
       </p>
     </section>
@@ -65,7 +78,7 @@ function OfRecord(place: Pick<Way, "topic" | "partition" | "offset">) {
   return (
     <>
       <Problem error={error} />
-      {value === undefined ? error === undefined && <Waiting /> : <WaySection way={value} />}
+      {value === undefined ? error === undefined && <Waiting /> : <WaySection key={keyOf(value)} way={value} />}
       <Reload onClick={refresh} />
     </>
   )
@@ -84,7 +97,7 @@ function OfTrace({ traceId }: { readonly traceId: string }) {
       {value === undefined ? error === undefined && <Waiting /> : <p>{searchText(value, dateText)}</p>}
       <Gaps gaps={value?.gaps ?? []} />
       {value?.ways.map((way) => (
-        <WaySection key={`${way.topic} ${way.partition} ${way.offset}`} way={way} />
+        <WaySection key={keyOf(way)} way={way} />
       ))}
     </>
   )

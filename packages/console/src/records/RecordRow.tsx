@@ -101,7 +101,7 @@ function Details({ record: listed, decoders, resending }: RowProps) {
       <div class="tools">
         <a href={link}>Link to this record</a>
         <CopyButton label="Copy record link" text={() => new URL(link, location.href).href} />
-        <WayLink record={record} />
+        <WayLink record={record} topicId={resending.topicId} />
         <ResendButtons record={listed} {...resending} />
       </div>
       <dl>

@@ -1,6 +1,6 @@
 /** The record browser's settings. They are kept in the URL, so that the address bar always links to the current search. */
 import { useLayoutEffect, useState } from "preact/hooks"
-import { currentQuery, recordHref, replaceQuery } from "../model/Route.ts"
+import { currentQuery, hrefOf, replaceQuery } from "../model/Route.ts"
 import { DECODERS, type Decoders, type RecordItem } from "./Decoders.ts"
 
 export const START_POSITIONS = [
@@ -71,10 +71,11 @@ export function recordLink(
   decoders?: Decoders
 ): string {
   const chosen = (["key", "value"] as const).filter((part) => decoders !== undefined && decoders[part] !== "automatic")
-  return recordHref(topic, partition, offset, [
+  return [
+    `${hrefOf("topics", topic)}?record=${partition}:${offset}`,
     ...chosen.map((part) => `${part}=${decoders![part]}`),
     ...(topicId === undefined ? [] : [`topicId=${encodeURIComponent(topicId)}`])
-  ])
+  ].join("&")
 }
 
 export function useView(): readonly [View, (change: Partial<View>) => void] {

@@ -3,7 +3,13 @@ import { useAllowed } from "../api/Allowed.ts"
 import { hrefOf } from "../model/Route.ts"
 import type { RecordItem } from "./Decoders.ts"
 
-export function WayLink({ record: { topic, partition, offset } }: { readonly record: RecordItem }) {
+interface Props {
+  readonly record: RecordItem
+  readonly topicId: string | undefined
+}
+
+export function WayLink({ record: { topic, partition, offset }, topicId }: Props) {
   const may = useAllowed("cluster")
-  return may("ClusterTraces") ? <a href={hrefOf("ways", topic, partition, offset)}>Show its way</a> : null
+  const query = topicId === undefined ? "" : `?${new URLSearchParams({ topicId })}`
+  return may("ClusterTraces") ? <a href={hrefOf("ways", topic, partition, offset) + query}>Show its way</a> : null
 }
