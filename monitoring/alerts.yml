@@ -163,7 +163,7 @@ groups:
         labels: { severity: warning, code: group-rebalancing }
         annotations:
           summary: "{{ $labels.group }} is rebalancing, and has not advanced in {{ $labels.topic }} for {{ $value | humanizeDuration }}"
-          description: 'Wait for the rebalance. If it lasts or repeats, "chronik-effect group describe" names its trigger. A node whose memory is full also delays it. If the group runs or commits only now and then, raise its config max.record.wait.ms.'
+          description: 'Wait for the rebalance. If it lasts or repeats, check the member that triggered it. A node whose memory is full also delays it. "chronik-effect group describe" names the trigger. If the group runs or commits only now and then, raise its config max.record.wait.ms.'
       # The range bridges the restarts of a member that crashes on its first record.
       - alert: ChronikGroupStuck
         expr: >-

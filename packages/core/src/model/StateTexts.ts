@@ -32,7 +32,7 @@ export const rhythmAdvice = (group: string): string =>
   `If the group runs or commits only now and then, allow a longer wait, as in "${command("chronik-effect config alter group", group, { "--set": `${RECORD_WAIT}=25h` })}".`
 
 const RESTARTS =
-  'The last rebalances in "chronik-effect group describe" say who joined and left, and why. ' +
+  "Check the members that triggered the group's last rebalances. " +
   "If a consumer fails at its next record, or at a later one of the same batch, its log has the error. " +
   'To skip a record, stop the consumers, and run "chronik-effect group reset" with --skip 1.'
 
@@ -116,7 +116,7 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartit
     label: "rebalancing",
     summary: "The group is reassigning its partitions.",
     remedy:
-      'Wait for the rebalance. If it lasts or repeats, "chronik-effect group describe" names its trigger. A node whose memory is full also delays it.',
+      "Wait for the rebalance. If it lasts or repeats, check the member that triggered it. A node whose memory is full also delays it.",
     sentence: (state) =>
       `The group is rebalancing${state.forMs === undefined ? "" : `, and has not advanced${lasting(state)}`}.`
   },
