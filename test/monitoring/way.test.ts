@@ -190,6 +190,9 @@ describe("on one node", () => {
     const errorOf = async (...flags: ReadonlyArray<string>) => (await trace(site, 1, ...flags)).stderr
     expect(await errorOf("--record", "orders:0:1")).toContain("has no offset 1. Its next record gets offset 1.")
     expect(await errorOf("--record", "orders:7:0")).toContain("has no partition 7")
+    expect(await errorOf("--record", "order:0:0")).toMatch(/Topic order does not exist. Did you mean .?orders/)
+    expect(await errorOf("orders:0:0")).toContain("pass it as --record")
+    expect(await errorOf(TRACE_ID)).toContain("pass its ID with --trace-id")
     expect(await errorOf("--record", "orders:0")).toContain("--record takes TOPIC:PARTITION:OFFSET")
     expect(await errorOf("--record", "orders:0:0", "--follow")).toContain("--follow cannot be used with --record.")
     expect(await errorOf("--trace-id", "4bf9")).toContain("32 hexadecimal digits")

@@ -76,7 +76,7 @@ function committedOf(sources: Sources, group: GroupFacts): WayTime {
   }
   if (commit !== null)
     return passed(commit, node, commit.isFirst ? "the group had no offset in this partition before" : "")
-  const note = `node ${node} remembers the group's commits only since then`
+  const note = `node ${node} does not remember the group's earlier commits`
   return passed({ latestMs: group.sinceMs }, node, note)
 }
 

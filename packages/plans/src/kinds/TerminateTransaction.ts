@@ -32,7 +32,11 @@ const findOpen = Effect.fnUntraced(function* (
   client: KafkaClient,
   { transactionalId, startedAtMs }: Change
 ): Effect.fn.Return<DescribedTransaction, ClientError> {
-  const found = yield* describeTransaction(client, transactionalId)
+  const found = yield* Effect.mapError(describeTransaction(client, transactionalId), (error) => {
+    if (error.code !== ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return error
+    const message = `The transactional ID "${transactionalId}" does not exist (TRANSACTIONAL_ID_NOT_FOUND). "chronik-effect transaction list" shows the existing IDs.`
+    return error.with({ message })
+  })
   const { transactionState: state, transactionStartTimeMs } = found
   if (state !== "Ongoing") {
     const advice = state.startsWith("Prepare")

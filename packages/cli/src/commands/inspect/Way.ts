@@ -19,7 +19,6 @@ function printWay(way: Way): void {
   const cells = rows.map(({ step, group, time, note }) => [step, group ?? "-", time, note])
   print([stdout.paint("bold", title), ...waits, "", ...renderTable(COLUMNS, cells), origin])
   if (way.traceparent !== null) print(`traceparent: ${way.traceparent}`)
-  for (const gap of way.gaps) warn(gap)
 }
 
 function printRecord(parsed: Parsed, text: string, group: string | undefined): Promise<number> {
@@ -28,8 +27,9 @@ function printRecord(parsed: Parsed, text: string, group: string | undefined): P
   if (parsed.arguments.length > 0) throw usage("A count cannot be used with --record.")
   return withAdmin(parsed, async ({ admin }) => {
     const way = await admin.recordWay({ topic, partition: Number(numbers[0]), offset: Number(numbers[1]), group })
-    if (isSet(parsed, "json")) print(JSON.stringify(way))
-    else printWay(way)
+    if (isSet(parsed, "json")) return print(JSON.stringify(way))
+    printWay(way)
+    for (const gap of way.gaps) warn(gap)
   })
 }
 
@@ -45,7 +45,7 @@ function printTrace(parsed: Parsed, text: string, group: string | undefined): Pr
       print("")
     }
     print(searchText(found, dateText))
-    for (const gap of found.gaps) warn(gap)
+    for (const gap of new Set([...found.ways.flatMap(({ gaps }) => gaps), ...found.gaps])) warn(gap)
     if (found.ways.length === 0 && found.gaps.length === 0)
       warn("Check the ID, and that the producer adds a traceparent header. To search older records, pass --since.")
   })

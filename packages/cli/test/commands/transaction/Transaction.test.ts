@@ -95,6 +95,7 @@ test.for([1, 2] as const)(
 test("aborting creates no ID, and rejects a place without its offset", async () => {
   const unknown = await commandLine("transaction", "abort", "misspelled", ...at)
   expect([unknown.code, unknown.stderr]).toEqual([1, expect.stringContaining("TRANSACTIONAL_ID_NOT_FOUND")])
+  expect(unknown.stderr).toContain("transaction list")
   const pinned = broker.adminClient.terminateTransaction({ transactionalId: "misspelled", startedAtMs: 1 })
   await expect(pinned).rejects.toMatchObject({ _tag: "NotFound" })
   expect((await commandLine("transaction", "list", ...at)).stdout).not.toContain("misspelled")

@@ -11,6 +11,7 @@ import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { assembleWay, holdingOffset, leaderIn, readableOf } from "@chronik-effect/core/admin/Way.ts"
 import type { Way } from "@chronik-effect/core/admin/WayRpcs.ts"
 import { TRACE_ID_RULE, traceIdIn } from "@chronik-effect/core/admin/WayText.ts"
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import type { PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { onGroup, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import { Clock, Effect } from "effect"
@@ -159,10 +160,16 @@ export const wayHandlers = Effect.fnUntraced(function* (
     [...image().topics()]
       .filter(({ name, internal }) => !internal && allows(onTopic("READ", name)))
       .map(({ name }) => name)
+  const requireTopic = (topic: string, partitions?: ReadonlyArray<number>) =>
+    Effect.mapError(partitionsOf(kafka, topic, partitions), (error) => {
+      if (error._tag !== "NotFound" || image().topic(topic) !== undefined) return error
+      const message = `Topic ${topic} does not exist.${didYouMean(topic, readableTopics()) || " Check its spelling."}`
+      return new NotFound({ message, code: "UNKNOWN_TOPIC_OR_PARTITION", reason: error.reason })
+    })
   return {
     RecordWay: Effect.fnUntraced(function* ({ topic, partition, offset, group }: Input<"RecordWay">) {
       if (offset < 0) return yield* new InvalidInput({ message: `The offset must not be negative, but is ${offset}.` })
-      yield* partitionsOf(kafka, topic, [partition])
+      yield* requireTopic(topic, [partition])
       const { topicId } = yield* kafka((client) => client.placement(topic))
       return yield* wayOf(yield* askingFor(group), { topic, topicId, partition, offset })
     }, asScan),
@@ -171,7 +178,7 @@ export const wayHandlers = Effect.fnUntraced(function* (
       const traceId = traceIdIn(request.traceId)
       if (traceId === undefined) return yield* new InvalidInput({ message: TRACE_ID_RULE })
       if (!(sinceMs >= 0)) return yield* new InvalidInput({ message: 'The field "sinceMs" must not be negative.' })
-      if (topic !== undefined) yield* partitionsOf(kafka, topic)
+      if (topic !== undefined) yield* requireTopic(topic)
       const asking = yield* askingFor(group)
       const limit = Math.min(LIMIT_MAX, Math.max(1, request.limit ?? LIMIT))
       const topics = topic === undefined ? readableTopics() : [topic]
