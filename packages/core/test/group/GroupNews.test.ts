@@ -1,5 +1,5 @@
 /** What a state machine counts and reports for the displays: records that were deleted unread, and triggers of rebalances. */
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupCommand } from "../../src/group/model/Commands.ts"
 import type { GroupObserver } from "../../src/group/model/GroupObserver.ts"
@@ -154,11 +154,11 @@ describe("the total of unread records", () => {
 })
 
 describe("the trigger of a rebalance", () => {
-  const join = (id: string, memberId: string, topic = "t"): GroupCommand => ({
+  const join = (id: string, memberId: string, topics = "t"): GroupCommand => ({
     _tag: "Join",
     ...{ ...clientOf(id), memberId, groupInstanceId: null, sessionTimeoutMs: 30_000, rebalanceTimeoutMs: 10_000 },
     protocolType: "consumer",
-    protocols: [{ name: "range", metadata: encodeVersioned(ConsumerProtocolSubscription, 0, { topics: [topic] }) }],
+    protocols: [{ name: "range", metadata: encodeVersioned(ConsumerProtocolSubscription, 0, { topics: [...topics] }) }],
     ...{ requireKnownMemberId: false, supportsSkippingAssignment: false, uuid: "1", kafkaUuid: "1" }
   })
   const sync = (coordinator: Coordinator, memberId: string): void => {
@@ -194,6 +194,22 @@ describe("the trigger of a rebalance", () => {
       "a joined, b joined, b left, topics-changed, a rejoined, a resubscribed, c joined, c removed, d joined, " +
         "a poll-interval-exceeded, d session-expired"
     )
+  })
+
+  it("in a classic group decodes the topics once per rebalance, and ignores their order", () => {
+    const coordinator = new Coordinator()
+    const ids = Array.from({ length: 50 }, (_, at) => `m${at}`)
+    const rejoins = ids.map((id) => join(id, `${id}-1`, "tu"))
+    coordinator.ask(...ids.map((id) => join(id, "", "tu")), rejoins[0]!)
+    sync(coordinator, "m0-1")
+    const decode = vi.spyOn(TextDecoder.prototype, "decode")
+    onTestFinished(() => decode.mockRestore())
+    coordinator.ask(...rejoins)
+    sync(coordinator, "m0-1")
+    // The leader's request and the assignment each take both names.
+    expect(decode.mock.calls.length).toBe(4)
+    coordinator.ask(join("m0", "m0-1", "ut"))
+    expect(coordinator.triggers.slice(ids.length)).toEqual(["m0 rejoined", "m0 rejoined"])
   })
 
   it.each(["consumer", "share"])("in a %s group", (type) => {

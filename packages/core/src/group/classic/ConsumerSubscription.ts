@@ -6,7 +6,7 @@
  * subscription is unknown; that is never an error.
  */
 import type { ClassicGroup } from "./ClassicGroup.ts"
-import { metadataFor } from "./Member.ts"
+import { metadataFor, sameBytes } from "./Member.ts"
 
 export const CONSUMER_PROTOCOL_TYPE = "consumer"
 const utf8 = new TextDecoder("utf-8", { fatal: true })
@@ -18,31 +18,55 @@ const utf8 = new TextDecoder("utf-8", { fatal: true })
 export const subscribedTopics = (group: ClassicGroup): ReadonlySet<string> | undefined => {
   if (group.protocolType !== CONSUMER_PROTOCOL_TYPE || group.protocolName === null) return undefined
   const topics = new Set<string>()
+  let last: Uint8Array | undefined
   for (const member of group.members.values()) {
-    const own = topicsOf(metadataFor(member, group.protocolName))
+    const list = listIn(metadataFor(member, group.protocolName))
+    // Most members have the same list, and comparing it costs much less than decoding it.
+    if (list !== undefined && last !== undefined && sameBytes(list, last)) continue
+    last = list
+    const own = namesIn(list)
     if (own === undefined) return undefined
     for (const topic of own) topics.add(topic)
   }
   return topics
 }
 
-export const topicsOf = (subscription: Uint8Array): ReadonlyArray<string> | undefined => {
+export const topicsOf = (subscription: Uint8Array): ReadonlyArray<string> | undefined => namesIn(listIn(subscription))
+
+/** Whether both name the same topics, in any order. Two that cannot be parsed count as the same. */
+export const haveSameTopics = (first: Uint8Array, second: Uint8Array): boolean => {
+  const [a, b] = [listIn(first), listIn(second)]
+  if (a !== undefined && b !== undefined && sameBytes(a, b)) return true
+  return topicsOf(first)?.toSorted().join() === topicsOf(second)?.toSorted().join()
+}
+
+/** Returns the bytes of the topic names, each with its int16 length. */
+const listIn = (subscription: Uint8Array): Uint8Array | undefined => {
   const view = new DataView(subscription.buffer, subscription.byteOffset, subscription.byteLength)
   if (view.byteLength < 6 || view.getInt16(0) < 0) return undefined
   const count = view.getInt32(2)
-  const topics: Array<string> = []
   let pos = 6
   for (let i = 0; i < count; i++) {
     if (pos + 2 > view.byteLength) return undefined
     const length = view.getInt16(pos)
     pos += 2
     if (length < 0 || pos + length > view.byteLength) return undefined
-    const topic = decodeText(subscription.subarray(pos, pos + length))
-    if (topic === undefined) return undefined
-    topics.push(topic)
     pos += length
   }
-  return count < 0 ? undefined : topics
+  return count < 0 ? undefined : subscription.subarray(6, pos)
+}
+
+const namesIn = (list: Uint8Array | undefined): ReadonlyArray<string> | undefined => {
+  if (list === undefined) return undefined
+  const topics: Array<string> = []
+  for (let pos = 0; pos < list.length;) {
+    const end = pos + 2 + (list[pos]! << 8) + list[pos + 1]!
+    const topic = decodeText(list.subarray(pos + 2, end))
+    if (topic === undefined) return undefined
+    topics.push(topic)
+    pos = end
+  }
+  return topics
 }
 
 const decodeText = (bytes: Uint8Array): string | undefined => {

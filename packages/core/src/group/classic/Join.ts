@@ -12,7 +12,7 @@ import { type JoinCommand, joinError, syncError } from "../model/Commands.ts"
 import { MEMBERS_MAX, NEW_MEMBER_JOIN_TIMEOUT_MS, PENDING_MEMBERS_MAX, PROTOCOLS_MAX } from "../model/GroupConfig.ts"
 import type { Trigger } from "../model/Rebalances.ts"
 import type { ClassicGroup } from "./ClassicGroup.ts"
-import { CONSUMER_PROTOCOL_TYPE, topicsOf } from "./ConsumerSubscription.ts"
+import { CONSUMER_PROTOCOL_TYPE, haveSameTopics } from "./ConsumerSubscription.ts"
 import { copyProtocols, hasSameProtocols, type Member, makeMember } from "./Member.ts"
 import { validateMember } from "./Membership.ts"
 import {
@@ -194,9 +194,14 @@ const rejoinTrigger = (
   { protocols, reason }: JoinCommand,
   member: Member
 ): Trigger | undefined => {
-  const namesIn = ([first]: JoinCommand["protocols"]): string | undefined =>
-    group.protocolType === CONSUMER_PROTOCOL_TYPE && first ? topicsOf(first.metadata)?.toSorted().join() : undefined
-  if (namesIn(protocols) !== namesIn(member.protocols)) return { kind: "resubscribed", member, reason }
+  const [asked, known] = [protocols[0], member.protocols[0]]
+  if (
+    group.protocolType === CONSUMER_PROTOCOL_TYPE &&
+    asked &&
+    known &&
+    !haveSameTopics(asked.metadata, known.metadata)
+  )
+    return { kind: "resubscribed", member, reason }
   if (group.state === "PreparingRebalance") return undefined
   const hasNewTopics =
     group.state === "Stable" && group.topicsHash !== 0 && group.topicsHash !== context.hashOfTopics(group)
