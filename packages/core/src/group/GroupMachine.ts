@@ -545,7 +545,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       return
     }
     // As in Kafka, a group whose last offset is deleted stays until the next expiration check.
-    if (entry !== undefined) entry.offsets.set(topic, partition, value, recommitsOf(observer, groupId))
+    if (entry !== undefined) entry.offsets.set(topic, partition, value, recommitsOf(observer, entry.group.groupId))
     // A commit for an unknown group creates a simple group, which has offsets but no members.
     else if (value !== null) this.#addEntry(groupId).offsets.set(topic, partition, value)
   }

@@ -118,17 +118,18 @@ export class GroupNews implements GroupObserver {
   }
 
   /** A classic group writes its record when the assignment is complete, and the others when they compute a new target. */
-  committed({ _tag, groupId: group, value }: GroupRecord): void {
+  committed({ _tag, groupId, value }: GroupRecord): void {
     if (value === null) return
-    const report = (cause: string, outcome: string): void =>
-      this.#parts.events.add("rebalanced", `Group ${group} rebalanced${cause && `, because ${cause}`}: ${outcome}.`, {
-        group
-      })
+    const report = (cause: string, outcome: string): void => {
+      const group = shortened(groupId)
+      const text = `Group ${printable(group)} rebalanced${cause && `, because ${cause}`}: ${outcome}.`
+      this.#parts.events.add("rebalanced", text, { group })
+    }
     if (_tag === "GroupMetadata") {
       const { generation, members } = value
-      const cause = this.rebalances.end(group, generation, nowMs())
+      const cause = this.rebalances.end(groupId, generation, nowMs())
       if (members.length > 0) report(cause, `generation ${generation}, ${plural(members.length, "member")}`)
     } else if (_tag === "ConsumerGroupTargetAssignmentMetadata" || _tag === "ShareTargetEpoch")
-      report(this.rebalances.end(group, value.assignmentEpoch, nowMs()), `epoch ${value.assignmentEpoch}`)
+      report(this.rebalances.end(groupId, value.assignmentEpoch, nowMs()), `epoch ${value.assignmentEpoch}`)
   }
 }

@@ -39,6 +39,15 @@ function committerOf(passages: Passages, machine: GroupMachine, command: GroupCo
   return member && passages.readerOf(member, member.clientId, member.clientHost.slice(1))
 }
 
+/** It has neither the metadata nor a request's copy of the group id, because the memory account does not cover it. */
+interface Commit {
+  readonly groupId: string
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+  readonly committer: Reader | undefined
+}
+
 export function watchPassages(passages: Passages, machine: GroupMachine): MachineWatcher<GroupCommand, GroupRecord> {
   watchedSince.set(machine, monotonicMicros())
   /** The groups with members. */
@@ -48,14 +57,28 @@ export function watchPassages(passages: Passages, machine: GroupMachine): Machin
     if (phase !== Phase.empty) phases.set(groupId, phase)
   }
   const touched = new Set<string>()
-  const pending = new Map<number, Array<readonly [OffsetRecord, Reader | undefined]>>()
+  /** By producer id, the last commit of each group and partition. */
+  const pending = new Map<number, Map<string, Commit>>()
   let pendingCount = 0
-  const noteCommit = ({ groupId, topic, partition, value }: OffsetRecord, committer: Reader | undefined): void => {
+  const noteCommit = ({ groupId, topic, partition, offset, committer }: Commit): void => {
     const before = machine.groups.get(groupId)?.offsets.get(topic, partition)?.offset ?? NO_COMMIT
-    const topicId = value !== null && value.offset > before && machine.environment.topics().topic(topic)?.topicId
+    const topicId = offset > before && machine.environment.topics().topic(topic)?.topicId
     if (!topicId) return
     const key = commitsKey(topicId, partition)
-    passages.groups.add(key, textHash(groupId), before, value.offset, monotonicMicros(), 0, committer)
+    passages.groups.add(key, textHash(groupId), before, offset, monotonicMicros(), 0, committer)
+  }
+  const noteOffset = (record: OffsetRecord, command: GroupCommand | undefined): void => {
+    const { topic, partition, value, producer } = record
+    if (value === null) return
+    const groupId = machine.groups.get(record.groupId)?.group.groupId ?? record.groupId
+    const committer = committerOf(passages, machine, command)
+    const commit = { groupId, topic, partition, offset: value.offset, committer }
+    if (producer === undefined) return noteCommit(commit)
+    if (pendingCount >= PENDING_MAX) return
+    const commits = pending.getOrInsertComputed(producer.producerId, () => new Map())
+    const key = `${textHash(groupId)} ${partition} ${topic}`
+    if (!commits.has(key)) pendingCount++
+    commits.set(key, commit)
   }
   return {
     decided: (command) => {
@@ -65,17 +88,13 @@ export function watchPassages(passages: Passages, machine: GroupMachine): Machin
     },
     replaying: (record, command) => {
       if (record._tag === "TransactionEnd") {
-        const commits = pending.get(record.producer.producerId) ?? []
+        const commits = pending.get(record.producer.producerId)
+        if (commits === undefined) return
         pending.delete(record.producer.producerId)
-        pendingCount -= commits.length
-        if (record.value.committed) for (const commit of commits) noteCommit(...commit)
-      } else if (record._tag !== "Offset") {
-        if (record._tag !== "SharePartition") touched.add(record.groupId)
-      } else if (record.producer === undefined) noteCommit(record, committerOf(passages, machine, command))
-      else if (pendingCount < PENDING_MAX) {
-        pendingCount++
-        pending.getOrInsert(record.producer.producerId, []).push([record, committerOf(passages, machine, command)])
-      }
+        pendingCount -= commits.size
+        if (record.value.committed) for (const commit of commits.values()) noteCommit(commit)
+      } else if (record._tag === "Offset") noteOffset(record, command)
+      else if (record._tag !== "SharePartition") touched.add(record.groupId)
     },
     roundEnded: () => {
       for (const groupId of touched) {

@@ -23,8 +23,10 @@ export class OffsetTransactions {
     const groups = this.#groups.get(producerId)
     if (groups === undefined) return NO_GROUPS
     this.#groups.delete(producerId)
-    for (const groupId of groups)
-      entries.get(groupId)?.offsets.endTransaction(producerId, committed, recommitsOf(observer, groupId))
+    for (const groupId of groups) {
+      const entry = entries.get(groupId)
+      entry?.offsets.endTransaction(producerId, committed, recommitsOf(observer, entry.group.groupId))
+    }
     return groups
   }
 }

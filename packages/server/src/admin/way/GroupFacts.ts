@@ -1,7 +1,7 @@
 /** Reads what a coordinator remembers about its groups and one offset. */
 import type { Bounds, Client, GroupFacts } from "@chronik-effect/core/admin/WayFacts.ts"
 import { shortened } from "@chronik-effect/core/base/Printable.ts"
-import { visiting, type Work } from "@chronik-effect/core/base/Work.ts"
+import { filtering, type Work } from "@chronik-effect/core/base/Work.ts"
 import { assignedPartitions } from "@chronik-effect/core/group/AssignedPartitions.ts"
 import type { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
 import type { Group } from "@chronik-effect/core/group/state/GroupTable.ts"
@@ -17,6 +17,8 @@ type Period = GroupFacts["periods"][number]
 
 const PERIODS_MAX = 200
 const CLIENTS_MAX = 100
+/** Each step reads the history again if any group has committed, which costs as much as the facts of many groups. */
+const GROUPS_PER_STEP = 32
 /** A tenure gets its time from another clock reading than the end of its rebalance. */
 const JOIN_SLACK_MS = 1_000
 
@@ -74,7 +76,6 @@ function consumerFacts(machine: GroupMachine, groupId: string, query: GroupQuery
   const { group, offsets } = machine.groups.get(groupId)!
   const committed = offsets.get(topic, partition)?.offset ?? NO_COMMIT
   const tenure = machine.tenures.of(groupId)?.get(topic)?.get(partition)
-  if (committed < 0 && tenure === undefined) return undefined
   const all = query.commits.get(textHash(groupId)) ?? []
   const passing = committed > offset ? all.find(({ from, end }) => from <= offset && offset < end) : undefined
   const rows = all.slice(0, passing && all.indexOf(passing) + 1).filter((row) => toMs(row.lastMicros) >= readableMs)
@@ -100,8 +101,7 @@ function consumerFacts(machine: GroupMachine, groupId: string, query: GroupQuery
 
 function shareFacts(machine: GroupMachine, groupId: string, query: GroupQuery, sinceMs: number) {
   const { topicId, partition, offset } = query
-  const stored = machine.shares.groups.get(groupId)?.topics.get(topicId)?.get(partition)
-  if (stored === undefined) return undefined
+  const stored = machine.shares.groups.get(groupId)!.topics.get(topicId)!.get(partition)!
   const state = decodeDeliveryState(stored.state)
   const isUnfinished = state.unfinished.some((range) => range.firstOffset <= offset && offset <= range.lastOffset)
   const isDone = offset < state.nextOffset && !isUnfinished
@@ -118,17 +118,33 @@ function shareFacts(machine: GroupMachine, groupId: string, query: GroupQuery, s
   }
 }
 
-/** Passes the facts of each group that has an offset or a member in the partition to `add`, one group per step. */
+function isInPartition(machine: GroupMachine, groupId: string, { topic, topicId, partition }: GroupQuery): boolean {
+  const entry = machine.groups.get(groupId)
+  if (entry === undefined) return machine.shares.groups.get(groupId)?.topics.get(topicId)?.has(partition) === true
+  const committed = entry.offsets.get(topic, partition)?.offset ?? NO_COMMIT
+  return committed >= 0 || machine.tenures.of(groupId)?.get(topic)?.has(partition) === true
+}
+
+/** Passes the facts of each group that has an offset or a member in the partition to `add`. */
 export function* groupFactsIn(
   machine: GroupMachine,
   queryNow: () => GroupQuery,
   add: (facts: GroupFacts) => void
 ): Work<object> {
-  yield* visiting(machine.groupIds(), (group) => {
+  let place: GroupQuery | undefined
+  const groups = yield* filtering(machine.groupIds(), (group) => {
+    place ??= queryNow()
+    return isInPartition(machine, group, place)
+  })
+  for (let at = 0; at < groups.length; at += GROUPS_PER_STEP) {
     const query = queryNow()
     const sinceMs = query.toMs(Math.max(watchedSinceMicros(machine), query.forgottenMicros))
-    const facts = (machine.groups.has(group) ? consumerFacts : shareFacts)(machine, group, query, sinceMs)
-    if (facts !== undefined) add({ group, node: query.node, nowMs: query.nowMs, sinceMs, ...facts })
-  })
+    for (const group of groups.slice(at, at + GROUPS_PER_STEP)) {
+      if (!isInPartition(machine, group, query)) continue
+      const facts = (machine.groups.has(group) ? consumerFacts : shareFacts)(machine, group, query, sinceMs)
+      add({ group, node: query.node, nowMs: query.nowMs, sinceMs, ...facts })
+    }
+    yield
+  }
   return {}
 }
