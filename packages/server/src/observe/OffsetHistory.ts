@@ -9,9 +9,12 @@
 const ROWS = 8_192
 /** Per ring, the longest time that one row may span. */
 const GRAINS_MICROS = [1_000, 50_000, 1_000_000, 30_000_000]
-const SLOTS = 2_048
 /** New rows are filed this many at a time, because the rings and their code then stay in the CPU's caches. */
 const PENDING_MAX = 128
+const SLOT_BITS = 14
+const SLOTS = 2 ** SLOT_BITS
+/** A key may take any of this many adjacent slots. Keys that shared one would never merge, and flush all rings. */
+const PROBES = 4
 
 const COLUMNS = 10
 const KEY = 0
@@ -42,8 +45,9 @@ export interface Passage<Subject> {
 class Level<Subject> {
   readonly rows = new Float64Array(ROWS * COLUMNS)
   readonly subjects: Array<Subject | undefined> = new Array(ROWS).fill(undefined)
-  /** By a hash of key and `who`, the place of the newest row. A collision only prevents a merge. */
-  readonly #newest = new Uint16Array(SLOTS)
+  /** A slot has a hash of key and `who`, and the number of their newest row, modulo 2^32. */
+  readonly #hashes = new Int32Array(SLOTS + PROBES)
+  readonly #newest = new Int32Array(SLOTS + PROBES).fill(-ROWS)
   readonly #depth: number
   readonly #grainMicros: number
   next: Level<Subject> | undefined
@@ -54,11 +58,27 @@ class Level<Subject> {
     this.#grainMicros = GRAINS_MICROS[depth]!
   }
 
+  /** Returns the slot of a hash. A new hash takes the slot with the oldest row. */
+  #slotOf(hash: number): number {
+    const first = hash >>> (32 - SLOT_BITS)
+    let oldest = first
+    let oldestAge = 0
+    for (let slot = first; slot < first + PROBES; slot++) {
+      if (this.#hashes[slot] === hash) return slot
+      const age = (this.count - this.#newest[slot]!) >>> 0
+      if (age <= oldestAge) continue
+      oldest = slot
+      oldestAge = age
+    }
+    this.#hashes[oldest] = hash
+    return oldest
+  }
+
   /** Takes the row at `at` in `source`. */
   take(source: Float64Array, at: number, subject: Subject | undefined): void {
     const { rows } = this
-    const slot = ((source[at + KEY]! | 0) + Math.imul(source[at + WHO]!, 613)) & (SLOTS - 1)
-    const open = this.#newest[slot]! * COLUMNS
+    const slot = this.#slotOf(Math.imul(source[at + KEY]! ^ Math.imul(source[at + WHO]!, 0x85eb_ca6b), 0x9e37_79b1))
+    const open = (this.#newest[slot]! & (ROWS - 1)) * COLUMNS
     if (
       this.count > 0 &&
       rows[open + END] === source[at + FROM] &&
@@ -75,13 +95,13 @@ class Level<Subject> {
       return
     }
     const place = this.count % ROWS
+    this.#newest[slot] = this.count
     if (this.count++ >= ROWS && this.#depth + 1 < GRAINS_MICROS.length) {
       this.next ??= new Level(this.#depth + 1)
       this.next.take(rows, place * COLUMNS, this.subjects[place])
     }
     for (let column = 0; column < COLUMNS; column++) rows[place * COLUMNS + column] = source[at + column]!
     if (this.subjects[place] !== subject) this.subjects[place] = subject
-    this.#newest[slot] = place
   }
 }
 

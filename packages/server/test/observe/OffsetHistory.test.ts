@@ -25,3 +25,14 @@ it("drops the oldest rows that cannot merge, and says up to when", () => {
   const oldest = 40_000 - 4 * 8_192 + 1
   expect([history.of(oldest - 1).length, history.of(oldest).length, history.forgottenMicros]).toEqual([0, 1, oldest])
 })
+
+it.each([
+  ["writes", (partition: number) => [Math.floor(partition / 2) * 6 + (partition % 2) * 2, 0] as const],
+  ["fetches", (partition: number) => [partition * 6 + 4, partition % 300] as const]
+])("keeps half a minute of %s in thousands of busy partitions", (_, rowOf) => {
+  const history = new OffsetHistory()
+  for (let offset = 0; offset < 120; offset++) {
+    for (let at = 0; at < 2_000; at++) history.add(...rowOf(at), offset, offset + 1, 1 + offset * 250_000 + at, 0)
+  }
+  expect(history.forgottenMicros).toBe(0)
+})
