@@ -29,7 +29,7 @@ export const groupStatesPage = (): string =>
     `\`THROTTLED\` names the quota that has paused the member's client id and host on any node in the last ${THROTTLED_MS / 1_000} s. ` +
       "It is `unknown` if a node does not respond or runs 0.2.0, and on Apache Kafka. The state of a throttled member's partition has `throttledBy`.",
     "## Rebalances",
-    "`group describe` and the console show the last five rebalances, and the event `rebalanced` reports each. They name the trigger, and the client's own reason if it has sent one. " +
+    "`group describe` and the console show the last five rebalances, and the event `rebalanced` reports each, unless a classic group has become empty. They name the trigger, and the client's own reason if it has sent one. " +
       "A coordinator forgets them when it restarts or moves.",
     table(
       ["Trigger", "Text"],
