@@ -57,6 +57,25 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
     expect(responses.map(({ status }) => status)).toEqual([200, 200, 401, 200, 403])
   },
 
+  "shows in a record's way only the groups that the user may describe": async (node) => {
+    const [f, guest] = [await prepare(node, ["topic", "record", "offset"]), clientOf(node, "guest")]
+    const record = { topic: f.topic, partition: 0, offset: 0 }
+    await grant(f, ["DESCRIBE cluster", "READ topic"])
+    expect(JSON.stringify(await guest.recordWay(record))).not.toContain(f.group)
+    const { groups, gaps } = await guest.recordWay({ ...record, group: f.group })
+    expect([groups, gaps]).toEqual([[], [expect.stringContaining("No node reports an offset or a member")]])
+    await grant(f, ["DESCRIBE group"])
+    expect((await guest.recordWay(record)).groups).toMatchObject([{ group: f.group }])
+  },
+
+  "searches for a trace only the topics that the user may read, and names no other": async (node) => {
+    const [f, guest] = [await prepare(node, ["topic", "record"]), clientOf(node, "guest")]
+    await prepare(node, ["topic", "record"])
+    await grant(f, ["DESCRIBE cluster", "READ topic"])
+    const { searched, gaps } = await guest.traceWays({ traceId: "4bf92f3577b34da6a3ce929d0e0e4736" })
+    expect([searched.topics, gaps]).toEqual([1, []])
+  },
+
   "shows in a plan only what the user may describe": async (node) => {
     const [f, guest] = [await prepare(node, ["topic", "record", "offset", "schema"]), clientOf(node, "guest")]
     const { topic, group, subject } = f

@@ -219,3 +219,24 @@ it("a command sends a password in clear text only on request", async () => {
   expect((await cli("topic list --sasl-mechanisms SCRAM-SHA-512,PLAIN")).code).toBe(0)
   expect((await cli("topic list --sasl-mechanisms GSSAPI")).stderr).toContain("--sasl-mechanisms must be")
 })
+
+it("-b sends a password to another host's admin port in clear text only if the Kafka port has got it so", async () => {
+  // This form of the loopback address counts as another host.
+  const host = "::ffff:127.0.0.1"
+  await using node = await startNode({
+    listeners: [{ ...SASL, host }],
+    config: {
+      "sasl.jaas.config": ADMIN,
+      "authorizer.class.name": "standard",
+      "super.users": "User:admin",
+      "sasl.enabled.mechanisms": "SCRAM-SHA-256,PLAIN"
+    },
+    admin: { ...ANY_PORT, host, key: Buffer.from("the-admin-key-of-this-test") }
+  })
+  const cli = cliAt(`[${host}]:${node.port}`)
+  expect(await cli("fibers")).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/password would go to .* clear/s)
+  })
+  expect(await cli("fibers --sasl-mechanisms PLAIN")).toMatchObject({ code: 0, stderr: "" })
+})

@@ -126,6 +126,20 @@ async function reportsOutcomes(): Promise<void> {
   await expectTexts("[role=alert]", [])
 }
 
+async function tellsFailureFromRejection(): Promise<void> {
+  const uncertain = " The change may or may not have been made. Check that before you try again."
+  for (const [_tag, status, note] of [
+    ["Unavailable", 503, uncertain],
+    ["Defect", 500, uncertain],
+    ["Forbidden", 403, ""]
+  ] as const) {
+    const json = { _tag, message: `${_tag}.` }
+    await page.route("**/api/Redrive", (route) => route.fulfill({ status, json }), { times: 1 })
+    await retry("job-c").click()
+    await expectTexts('[aria-label="Dead jobs"] [role=alert]', [json.message + note])
+  }
+}
+
 async function abortsOpenTransaction(): Promise<void> {
   await abandon("crashed", 2)
   await open("transactions")
@@ -220,6 +234,10 @@ describe("the console in an outage", { tags: ["chromium"], timeout: 120_000 }, (
   it("refreshes configs, and marks them as old if only their call fails", refreshesConfigs)
   it("retries one dead job for a slow double click, although the next row takes its place", retriesOnce)
   it("says whether a failed action may have been done, until the next action", reportsOutcomes)
+  it(
+    "says that a change may have been made if the node has failed, but not if it has rejected it",
+    tellsFailureFromRejection
+  )
   it("shows the age of a crashed producer's transaction, and aborts it", abortsOpenTransaction)
   it("resets all partitions of a group that has committed in one", resetsAllPartitions)
   it("offers all topics for the reset of a group without offsets", resetsWithoutOffsets)

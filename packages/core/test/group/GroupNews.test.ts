@@ -116,6 +116,20 @@ describe("the total of unread records", () => {
     expect(coordinator.lost).toBe(140)
   })
 
+  it("keeps a loss that was counted while the next commit was being written", () => {
+    const coordinator = new Coordinator()
+    const { machine } = coordinator
+    for (const offset of [10, 200]) coordinator.ask(commit(offset))
+    const { records } = machine.decide(1, commit(201), momentAt(0))
+    const { offsets } = machine.groups.get("g")!
+    const count = () =>
+      offsets.countLoss("t", 0, { from: 10, to: 200, atMs: 0 }, { start: 110, hasTransactions: false })
+    expect(count()).toBe(100)
+    for (const record of records) machine.replay(record, momentAt(0))
+    expect(offsets.get("t", 0)).toMatchObject({ offset: 201, loss: { records: 100 } })
+    expect(count()).toBe(0)
+  })
+
   it("counts the way of KafkaJS, which commits -1 before it jumps", () => {
     const coordinator = overtaken()
     for (const offset of [-1, 200]) coordinator.ask(commit(offset))

@@ -87,6 +87,13 @@ it("always keeps the eight slowest, and reports a gap that covers every request 
   fc.assert(law, { numRuns: 60 })
 })
 
+it("reports a gap for a request that it had kept until slower ones replaced it", () => {
+  for (let i = 1; i <= 9; i++) record("tracker", "clicks", i * SECOND)
+  wrapRing()
+  expect(found({ key: 0 })).toHaveLength(8)
+  expect(gaps({ key: 0, slowerThanMs: 500 })).toMatchObject([{ latencyMsMax: 1_000 }])
+})
+
 it("says for each order what it no longer keeps, unless that cannot change the result", () => {
   for (let i = 0; i < 20; i++) record("tracker", "clicks", 3 * SECOND, { errorCode: 3 })
   expect(gaps({})).toEqual([])
