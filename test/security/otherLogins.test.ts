@@ -220,23 +220,24 @@ it("a command sends a password in clear text only on request", async () => {
   expect((await cli("topic list --sasl-mechanisms GSSAPI")).stderr).toContain("--sasl-mechanisms must be")
 })
 
-it("-b sends a password to another host's admin port in clear text only if the Kafka port has got it so", async () => {
-  // This form of the loopback address counts as another host.
-  const host = "::ffff:127.0.0.1"
-  await using node = await startNode({
-    listeners: [{ ...SASL, host }],
-    config: {
-      "sasl.jaas.config": ADMIN,
-      "authorizer.class.name": "standard",
-      "super.users": "User:admin",
-      "sasl.enabled.mechanisms": "SCRAM-SHA-256,PLAIN"
-    },
-    admin: { ...ANY_PORT, host, key: Buffer.from("the-admin-key-of-this-test") }
-  })
-  const cli = cliAt(`[${host}]:${node.port}`)
-  expect(await cli("fibers")).toMatchObject({
-    code: 1,
-    stderr: expect.stringMatching(/password would go to .* clear/s)
-  })
-  expect(await cli("fibers --sasl-mechanisms PLAIN")).toMatchObject({ code: 0, stderr: "" })
-})
+it.each([
+  ["SCRAM-SHA-256,PLAIN", "SCRAM-SHA-256,PLAIN", false],
+  ["PLAIN,SCRAM-SHA-256", "SCRAM-SHA-256", false],
+  ["PLAIN", "SCRAM-SHA-256,PLAIN", true]
+])(
+  "-b with %s at a broker with %s sends the password to another host in clear text: %s",
+  async (own, offered, sends) => {
+    // This form of the loopback address counts as another host.
+    const host = "::ffff:127.0.0.1"
+    const acls = { "authorizer.class.name": "standard", "super.users": "User:admin" }
+    await using node = await startNode({
+      listeners: [{ ...SASL, host }],
+      config: { ...acls, "sasl.jaas.config": ADMIN, "sasl.enabled.mechanisms": offered },
+      admin: { ...ANY_PORT, host, key: Buffer.from("the-admin-key-of-this-test") }
+    })
+    const { code, stderr } = await cliAt(`[${host}]:${node.port}`)("fibers --sasl-mechanisms", own)
+    expect([code, stderr]).toEqual(
+      sends ? [0, ""] : [1, expect.stringMatching(/password would go to .* in clear text/)]
+    )
+  }
+)

@@ -3,6 +3,7 @@
 import type { AdminOptions } from "@chronik-effect/admin/api/AdminApi.ts"
 import { DEFAULT_ADDRESS, openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { fetchBearerToken } from "@chronik-effect/client/connection/BearerToken.ts"
+import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
@@ -25,6 +26,9 @@ export interface Way {
   readonly fallback: (() => Promise<AdminRoute>) | undefined
 }
 
+/** With a choice of mechanisms, the Kafka port may have taken SCRAM. */
+const isOnlyPlain = ({ mechanism, mechanisms }: ClientLogin): boolean => (mechanism ?? mechanisms?.join()) === "PLAIN"
+
 async function credentialsOf(
   parsed: Parsed,
   { login }: ClientAccess,
@@ -35,7 +39,7 @@ async function credentialsOf(
   const prefersKey = !way.hasLogin && (key !== undefined || parsed.path[0] === "testing")
   if (login === undefined || prefersKey) return [{ key }, key === undefined ? "none" : "key"]
   if ("user" in login)
-    return [{ user: login.user, password: login.password }, login.mechanism === "PLAIN" ? "exposed" : "password"]
+    return [{ user: login.user, password: login.password }, isOnlyPlain(login) ? "exposed" : "password"]
   const token = Effect.mapError(
     fetchBearerToken(login, TIMEOUT_MS),
     (cause) => new CliFailure(cause.message, EXIT_FAILED, { cause })
