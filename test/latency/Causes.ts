@@ -17,7 +17,7 @@ export const causesOf = ({ leader, follower }: Roles) =>
     "follower or its network": new RegExp(`Waiting for node ${follower}`),
     neighbor: /Meanwhile, .* for client neighbor/,
     "producer's quota": /producer_byte_rate/,
-    "consumer's quota": /consumer_byte_rate/,
+    "consumer's quota": /consumer_byte_rate|throttled the consumer/,
     "producer's linger": waitedFor("the producer or its network"),
     transaction: waitedFor('the transaction "nightly-import"'),
     backlog: waitedFor("a backlog|the consumer to handle and commit it, after"),

@@ -30,7 +30,7 @@ export const UNREAD_LABELS: Readonly<Record<UnreadTopic["state"], string>> = {
 }
 
 export const subscriptionText = ({ subscribed, pattern }: Pick<MemberSummary, "subscribed" | "pattern">): string =>
-  firstOf([...(pattern ? [`/${pattern}/`] : []), ...subscribed], NAMED_MAX) || "-"
+  firstOf([...(pattern ? [`/${pattern}/`] : []), ...subscribed], NAMED_MAX) || "unknown"
 
 export const throttleText = ({ throttled }: Pick<MemberSummary, "throttled">): string =>
   throttled === null ? "unknown" : throttled || "no"

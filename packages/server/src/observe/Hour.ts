@@ -12,6 +12,18 @@ import { MINUTE_MICROS, MINUTES, minuteEndOf } from "./Rows.ts"
 
 const TOP = 8
 const SLOTS = 24
+const SHARED_PER_MINUTE = 256
+
+/** The shared slots that all of a node's `Hour`s together may still fill in the current minute. */
+export class SharedSlots {
+  left = 0
+  #minute = -1
+
+  renew(minute: number): void {
+    if (minute > this.#minute) this.left = SHARED_PER_MINUTE
+    this.#minute = Math.max(minute, this.#minute)
+  }
+}
 
 interface Slot<A> {
   readonly score: number
@@ -33,15 +45,22 @@ class Minute<A> {
   readonly slots: Array<Slot<A>> = []
   droppedMax = Number.NEGATIVE_INFINITY
   readonly #sharedMin: number
+  readonly #shared: SharedSlots
   /** The shared slot that is given up next, and its number of rivals. */
   #weakest = -1
   #weakestRivals = 0
   /** The last request that got no place. Until the slots change, none of its client and topic with a lower score does. */
   readonly #refused = { score: Number.NEGATIVE_INFINITY, clientId: null as string | null, topic: null as string | null }
 
-  constructor(number: number, sharedMin: number) {
+  constructor(number: number, sharedMin: number, shared: SharedSlots) {
     this.number = number
     this.#sharedMin = sharedMin
+    this.#shared = shared
+    shared.renew(number)
+  }
+
+  get #slotsMax(): number {
+    return this.#shared.left > 0 ? SLOTS : Math.max(TOP, this.slots.length)
   }
 
   get threshold(): number {
@@ -79,18 +98,21 @@ class Minute<A> {
     while (place > 0 && this.slots[place - 1]!.score < score) place--
     if (place < TOP) return place
     const rivals = this.#rivalsOf(place, score, clientId, topic)
-    if (this.slots.length < SLOTS) return rivals < Number.POSITIVE_INFINITY ? place : -1
+    if (this.slots.length < this.#slotsMax) return rivals < Number.POSITIVE_INFINITY ? place : -1
     return rivals < this.#weakestRivals || (rivals === this.#weakestRivals && place <= this.#weakest) ? place : -1
   }
 
   keep(place: number, slot: Slot<A>): void {
+    const slotsMax = this.#slotsMax
+    const before = Math.max(TOP, this.slots.length)
     this.slots.splice(place, 0, slot)
     this.#refused.score = Number.NEGATIVE_INFINITY
     this.#findWeakest()
-    while (this.slots.length > SLOTS || this.#weakestRivals === Number.POSITIVE_INFINITY) {
+    while (this.slots.length > slotsMax || this.#weakestRivals === Number.POSITIVE_INFINITY) {
       this.drop(this.slots.splice(this.#weakest, 1)[0]!.score)
       this.#findWeakest()
     }
+    this.#shared.left -= Math.max(TOP, this.slots.length) - before
   }
 
   drop(score: number): void {
@@ -113,6 +135,7 @@ export class Hour<A> {
   readonly #minutes: Array<Minute<A> | undefined> = []
   readonly #read: (sequence: number) => A
   readonly #sharedMin: number
+  readonly #shared: SharedSlots
   #current: Minute<A> | undefined
   #until = 0
 
@@ -120,8 +143,9 @@ export class Hour<A> {
    * `read` returns the lasting form of a row. It is called only for rows that are kept. A shared slot needs a score
    * above `sharedMin`.
    */
-  constructor(read: (sequence: number) => A, sharedMin: number) {
+  constructor(read: (sequence: number) => A, sharedMin: number, shared: SharedSlots = new SharedSlots()) {
     this.#read = read
+    this.#shared = shared
     this.#sharedMin = sharedMin
   }
 
@@ -139,7 +163,7 @@ export class Hour<A> {
   }
 
   #next(nowMicros: number): Minute<A> {
-    const minute = new Minute<A>(Math.floor(nowMicros / MINUTE_MICROS), this.#sharedMin)
+    const minute = new Minute<A>(Math.floor(nowMicros / MINUTE_MICROS), this.#sharedMin, this.#shared)
     this.#minutes[minute.number % MINUTES] = minute
     this.#current = minute
     this.#until = minuteEndOf(nowMicros)

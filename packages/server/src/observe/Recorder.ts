@@ -24,7 +24,7 @@ import { Context } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Acknowledged, Acknowledgments } from "./Acknowledgments.ts"
 import { CommitHistory } from "./CommitHistory.ts"
-import { type Cut, Hour } from "./Hour.ts"
+import { type Cut, Hour, SharedSlots } from "./Hour.ts"
 import { loopWatch } from "./LoopWatch.ts"
 import { type EntryTimes, MetadataHistory } from "./MetadataHistory.ts"
 import { Passages } from "./Passages.ts"
@@ -139,6 +139,7 @@ export class Recorder {
   readonly #recorded: Array<Recorded | undefined> = new Array(REQUESTS).fill(undefined)
   /** By API key. */
   readonly #hours: Record<Kept, Array<Hour<Recorded> | undefined>> = { slow: [], long: [], failed: [], answered: [] }
+  readonly #sharedSlots = new SharedSlots()
   /** Per API, the latency that a request must exceed to have a chance of being kept in this minute. */
   readonly #slowThresholds = new Float64Array(KEY_MASK + 1).fill(-1)
   #minuteEnd = 0
@@ -240,7 +241,11 @@ export class Recorder {
     const place = sequence % REQUESTS
     const key = this.#requests.rows[place * COLUMNS + At.apiKey]! & KEY_MASK
     const hours = this.#hours[which]
-    hours[key] ??= new Hour(this.#read, which === "slow" || which === "long" ? SHARED_MICROS_MIN : -Infinity)
+    hours[key] ??= new Hour(
+      this.#read,
+      which === "slow" || which === "long" ? SHARED_MICROS_MIN : -Infinity,
+      this.#sharedSlots
+    )
     hours[key].offer(sequence, score, this.#clients[place] ?? null, this.#topics[place] ?? null, nowMicros)
     return hours[key]
   }
