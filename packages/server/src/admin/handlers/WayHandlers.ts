@@ -19,9 +19,10 @@ import { NodeConfig } from "../../config/NodeConfig.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
 import type { Allows } from "../caller/Permissions.ts"
-import { type CallNode, FOLLOWER_TIMEOUT_MS, makeCallNode } from "../traces/OtherNodes.ts"
+import { type CallNode, FOLLOWER_TIMEOUT_MS, makeCallNode, type NoResponse } from "../traces/OtherNodes.ts"
 import { GROUPS_MAX, makeOwnWay } from "../way/OwnWay.ts"
 import { type RecordPlace, readStored } from "../way/StoredRecords.ts"
+import { type AskNodes, makeAskNodes } from "./AllNodes.ts"
 import type { streamLimit } from "./RecordHandlers.ts"
 import { TraceSearch } from "./TraceSearch.ts"
 
@@ -30,32 +31,38 @@ const LIMIT = 10
 const LIMIT_MAX = 50
 const RETRY_MS = 1_000
 const READ_TIMEOUT_MS = 3_000
+const WAY_FORMAT = 21
 
 type WayTag = "WayInLog" | "WayInGroups"
 
 /** The nodes as one call sees them. A node that has not responded is not asked again. */
 class Nodes {
   readonly problems = new Map<number, string>()
-  readonly #all: ReadonlyArray<number>
+  readonly #failures = new Map<number, NoResponse>()
+  readonly #nodeId: number
+  readonly #askNodes: AskNodes
   readonly #callNode: CallNode
 
-  constructor(all: ReadonlyArray<number>, callNode: CallNode) {
-    this.#all = all
+  constructor(nodeId: number, askNodes: AskNodes, callNode: CallNode) {
+    this.#nodeId = nodeId
+    this.#askNodes = askNodes
     this.#callNode = callNode
   }
 
   ask<Tag extends WayTag>(_tag: Tag, payload: PayloadOf<Tag>): Effect.Effect<ReadonlyArray<SuccessOf<Tag>>> {
-    const askOne = (node: number) =>
-      Effect.match(this.#callNode(node, { _tag, payload }, FOLLOWER_TIMEOUT_MS), {
-        onSuccess: (facts) => [facts],
-        onFailure: ({ state, message }) => {
-          const hint = state === "unreachable" ? " A node of release 0.2.0 also gives this error." : ""
-          this.problems.set(node, `The times and groups of node ${node} are missing. ${message}${hint}`)
-          return []
-        }
-      })
-    const asked = this.#all.filter((node) => !this.problems.has(node))
-    return Effect.map(Effect.forEach(asked, askOne, { concurrency: "unbounded" }), (all) => all.flat(1) as never)
+    const other = (node: number, timeoutMs: number): Effect.Effect<object, NoResponse> =>
+      this.#failures.get(node) ??
+      Effect.tapError(
+        this.#callNode(node, { _tag, payload }, timeoutMs) as Effect.Effect<object, NoResponse>,
+        (failure) => Effect.sync(() => this.#failures.set(node, failure))
+      )
+    const own = Effect.orDie(other(this.#nodeId, FOLLOWER_TIMEOUT_MS))
+    const asked = this.#askNodes({ own, other, timeoutMs: FOLLOWER_TIMEOUT_MS, sinceFormat: WAY_FORMAT })
+    return Effect.map(asked, ({ nodes, missing }) => {
+      for (const { node, problem } of missing)
+        this.problems.set(node, `The times and groups of node ${node} are missing. ${problem}`)
+      return nodes as never
+    })
   }
 }
 
@@ -146,14 +153,14 @@ export const wayHandlers = Effect.fnUntraced(function* (
 ) {
   const { nodeId } = yield* NodeConfig
   const { image } = yield* MetadataStore
-  const [own, callOther] = [yield* makeOwnWay, yield* makeCallNode]
+  const [own, callOther, askNodes] = [yield* makeOwnWay, yield* makeCallNode, yield* makeAskNodes]
   const callNode: CallNode = (node, call, timeoutMs) =>
     node === nodeId ? (own[call._tag as WayTag](call.payload as never) as never) : callOther(node, call, timeoutMs)
   const replicasOf = ({ topicId, partition }: RecordPlace) =>
     image().topicById(topicId)?.partitions[partition]?.replicas ?? []
   const askingFor = (group: string | undefined) =>
     Effect.map(Effect.andThen(admit, kafka(Effect.succeed)), (client): Asking => {
-      const nodes = new Nodes([...new Set([nodeId, ...image().brokers.keys()])], callNode)
+      const nodes = new Nodes(nodeId, askNodes, callNode)
       return { client, nodes, replicasOf, allows, group }
     })
   const readableTopics = (): ReadonlyArray<string> =>
