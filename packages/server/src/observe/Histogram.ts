@@ -12,20 +12,27 @@ export class Histogram {
    */
   readonly counts: Float64Array
   readonly lowestLog2: number
-  sum = 0
+  /** The counts, and then the sum. In one array, they cost a single cache miss. */
+  readonly #cells: Float64Array
 
   /** Creates buckets from 2^`lowestLog2` to 2^`highestLog2` (at most 2^31), plus an overflow bucket. */
   constructor(lowestLog2: number, highestLog2: number) {
     this.lowestLog2 = lowestLog2
-    this.counts = new Float64Array(highestLog2 - lowestLog2 + 2)
+    this.#cells = new Float64Array(highestLog2 - lowestLog2 + 3)
+    this.counts = this.#cells.subarray(0, -1)
   }
 
   record(value: number): void {
-    this.sum += value
+    const cells = this.#cells
+    const last = cells.length - 2
+    cells[last + 1]! += value
     const log2 = value <= 1 ? 0 : value > 0x7fff_ffff ? 32 : 32 - Math.clz32(Math.ceil(value) - 1)
     const at = log2 - this.lowestLog2
-    const { counts } = this
-    counts[at < 0 ? 0 : at >= counts.length ? counts.length - 1 : at]!++
+    cells[at < 0 ? 0 : Math.min(at, last)]!++
+  }
+
+  get sum(): number {
+    return this.#cells.at(-1)!
   }
 
   get count(): number {

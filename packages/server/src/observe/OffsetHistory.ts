@@ -42,6 +42,22 @@ export interface Passage<Subject> {
   readonly detailMax: number
 }
 
+/** Merges the row at `at` in `source` into the one at `open`, if it continues that row within `grainMicros`. */
+function extend(rows: Float64Array, open: number, source: Float64Array, at: number, grainMicros: number): boolean {
+  const continues =
+    rows[open + END] === source[at + FROM] &&
+    rows[open + KEY] === source[at + KEY] &&
+    rows[open + WHO] === source[at + WHO] &&
+    source[at + LAST]! - rows[open + FIRST]! <= grainMicros &&
+    source[at + FIRST]! >= rows[open + FIRST]!
+  if (!continues) return false
+  rows[open + END] = source[at + END]!
+  if (source[at + LAST]! > rows[open + LAST]!) rows[open + LAST] = source[at + LAST]!
+  if (source[at + DETAIL_MIN]! < rows[open + DETAIL_MIN]!) rows[open + DETAIL_MIN] = source[at + DETAIL_MIN]!
+  if (source[at + DETAIL_MAX]! > rows[open + DETAIL_MAX]!) rows[open + DETAIL_MAX] = source[at + DETAIL_MAX]!
+  return true
+}
+
 class Level<Subject> {
   readonly rows = new Float64Array(ROWS * COLUMNS)
   readonly subjects: Array<Subject | undefined> = new Array(ROWS).fill(undefined)
@@ -79,21 +95,8 @@ class Level<Subject> {
     const { rows } = this
     const slot = this.#slotOf(Math.imul(source[at + KEY]! ^ Math.imul(source[at + WHO]!, 0x85eb_ca6b), 0x9e37_79b1))
     const open = (this.#newest[slot]! & (ROWS - 1)) * COLUMNS
-    if (
-      this.count > 0 &&
-      rows[open + END] === source[at + FROM] &&
-      rows[open + KEY] === source[at + KEY] &&
-      rows[open + WHO] === source[at + WHO] &&
-      source[at + LAST]! - rows[open + FIRST]! <= this.#grainMicros &&
-      source[at + FIRST]! >= rows[open + FIRST]! &&
-      this.subjects[open / COLUMNS] === subject
-    ) {
-      rows[open + END] = source[at + END]!
-      if (source[at + LAST]! > rows[open + LAST]!) rows[open + LAST] = source[at + LAST]!
-      if (source[at + DETAIL_MIN]! < rows[open + DETAIL_MIN]!) rows[open + DETAIL_MIN] = source[at + DETAIL_MIN]!
-      if (source[at + DETAIL_MAX]! > rows[open + DETAIL_MAX]!) rows[open + DETAIL_MAX] = source[at + DETAIL_MAX]!
-      return
-    }
+    const isCandidate = this.count > 0 && this.subjects[open / COLUMNS] === subject
+    if (isCandidate && extend(rows, open, source, at, this.#grainMicros)) return
     const place = this.count % ROWS
     this.#newest[slot] = this.count
     if (this.count++ >= ROWS && this.#depth + 1 < GRAINS_MICROS.length) {
@@ -116,7 +119,7 @@ export class OffsetHistory<Subject> {
   /** The parameters are positional, because an object would be allocated for each request. */
   add(key: number, who: number, from: number, end: number, atMicros: number, detail: number, subject?: Subject): void {
     const rows = this.#pending
-    const place = this.#pendingCount++
+    const place = this.#pendingCount
     const at = place * COLUMNS
     this.additions++
     rows[at + KEY] = key
@@ -125,8 +128,10 @@ export class OffsetHistory<Subject> {
     rows[at + END] = rows[at + FIRST_END] = end
     rows[at + FIRST] = rows[at + LAST] = atMicros
     rows[at + DETAIL] = rows[at + DETAIL_MIN] = rows[at + DETAIL_MAX] = detail
+    const isCandidate = place > 0 && this.#subjects[place - 1] === subject
+    if (isCandidate && extend(rows, at - COLUMNS, rows, at, GRAINS_MICROS[0]!)) return
     if (this.#subjects[place] !== subject) this.#subjects[place] = subject
-    if (this.#pendingCount === PENDING_MAX) this.#filed()
+    if (++this.#pendingCount === PENDING_MAX) this.#filed()
   }
 
   /** Files the pending rows, and returns the first ring. */

@@ -132,9 +132,12 @@ export class Recorder {
   readonly #pauses: Pauses
   readonly #acknowledgments = new Acknowledgments()
   readonly #requests = new Ring(REQUESTS)
-  readonly #clients: Array<string | null> = new Array(REQUESTS).fill(null)
-  readonly #topics: Array<string | null> = new Array(REQUESTS).fill(null)
-  readonly #waits: Array<ReadonlyArray<PastWait> | undefined> = new Array(REQUESTS).fill(undefined)
+  /** Each row's client id and topic, side by side. */
+  readonly #names: Array<string | null> = new Array(2 * REQUESTS).fill(null)
+  /** Few requests have waits, so only those write here. An entry is outdated if its sequence number is not its row's. */
+  readonly #waits = new Array<{ sequence: number; waits: ReadonlyArray<PastWait> } | undefined>(REQUESTS).fill(
+    undefined
+  )
   /** The rows that have been read. An entry is outdated if its sequence number differs from its row's. */
   readonly #recorded: Array<Recorded | undefined> = new Array(REQUESTS).fill(undefined)
   /** By API key. */
@@ -211,10 +214,10 @@ export class Recorder {
     rows[at + 18] = request.recordAgeMs ?? Number.NaN
     rows[at + 19] = answerCode
     // Write the client id only if it has changed, which is rare. That avoids the garbage collector's write barrier.
-    if (this.#clients[place] !== clientId) this.#clients[place] = clientId
-    if (this.#topics[place] !== topic) this.#topics[place] = topic
+    if (this.#names[2 * place] !== clientId) this.#names[2 * place] = clientId
+    if (this.#names[2 * place + 1] !== topic) this.#names[2 * place + 1] = topic
     const waits = request.handling?.pastWaits
-    if (this.#waits[place] !== waits) this.#waits[place] = waits
+    if (waits !== undefined) this.#waits[place] = { sequence, waits }
     const micros = respondedMicros - receivedAtMicros + stalledMicros - waitedMicros
     const stored = address < 0 ? 0 : request.end - request.start
     this.work.served(clientId ?? "", topic, stored, request.readBytes ?? 0, respondedMicros - micros, respondedMicros)
@@ -246,7 +249,7 @@ export class Recorder {
       which === "slow" || which === "long" ? SHARED_MICROS_MIN : -Infinity,
       this.#sharedSlots
     )
-    hours[key].offer(sequence, score, this.#clients[place] ?? null, this.#topics[place] ?? null, nowMicros)
+    hours[key].offer(sequence, score, this.#names[2 * place] ?? null, this.#names[2 * place + 1] ?? null, nowMicros)
     return hours[key]
   }
 
@@ -271,8 +274,8 @@ export class Recorder {
     row[At.sequence] = sequence
     row[At.released] = nowMicros
     this.#requests.rows.set(row, (sequence % REQUESTS) * COLUMNS)
-    this.#clients[sequence % REQUESTS] = request.clientId
-    this.#topics[sequence % REQUESTS] = request.topic
+    this.#names[2 * (sequence % REQUESTS)] = request.clientId
+    this.#names[2 * (sequence % REQUESTS) + 1] = request.topic
     this.#recorded[sequence % REQUESTS] = {
       ...request,
       row,
@@ -348,19 +351,20 @@ export class Recorder {
       row[At.second] = commit.writtenMicros
       row[At.third] = commit.durableMicros
     }
-    const clientId = this.#clients[place] ?? null
-    const change = this.#waits[place]?.find((wait) => wait.change !== undefined)?.change
+    const clientId = this.#names[2 * place] ?? null
+    const waits = this.#waits[place]?.sequence === sequence ? this.#waits[place].waits : []
+    const change = waits.find((wait) => wait.change !== undefined)?.change
     const entry = change && this.metadata.entryOf(change)
     const recorded: Recorded = {
       row,
       pauses: this.#pauses.between(startOf(row), endOf(row)),
       clientId: clientId && shortened(clientId),
-      topic: this.#topics[place] ?? null,
+      topic: this.#names[2 * place + 1] ?? null,
       acknowledged: isWrite
         ? this.#acknowledgments.of(row[At.logId]!, row[At.endOffset]!, row[At.first]!, endOf(row))
         : [],
       isCommitLost: commit === "overwritten",
-      waits: this.#waits[place]?.map((wait) => ({ ...wait, text: shortened(wait.text) })) ?? [],
+      waits: waits.map((wait) => ({ ...wait, text: shortened(wait.text) })),
       change: entry && { ...change, entry }
     }
     this.#recorded[place] = recorded
@@ -395,7 +399,7 @@ export class Recorder {
     for (let i = count - 1; i >= Math.max(oldest, count - n); i--) {
       const place = i % REQUESTS
       const row = rows.subarray(place * COLUMNS, (place + 1) * COLUMNS)
-      if (isWanted(row, this.#clients[place] ?? null, this.#topics[place] ?? null)) out.push(this.#read(i))
+      if (isWanted(row, this.#names[2 * place] ?? null, this.#names[2 * place + 1] ?? null)) out.push(this.#read(i))
     }
     return out
   }
