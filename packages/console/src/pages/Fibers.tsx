@@ -23,7 +23,7 @@ const isQuietInternal = ({ name, activity, restarts }: Fiber): boolean =>
 export function FibersPage() {
   const internal = useInternalChoice()
   const [search, setSearch] = useState("")
-  const { value, error } = useCall("Fibers", { search, limit: SHOWN }, POLL_MS)
+  const { value, error } = useCall("Fibers", { search: search.trim(), limit: SHOWN }, POLL_MS)
   // A search shows all its matches.
   const hides = !internal.isShown && search.trim() === ""
   const fibers = value?.fibers.filter((fiber) => !(hides && isQuietInternal(fiber))) ?? []

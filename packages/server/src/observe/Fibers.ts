@@ -387,7 +387,7 @@ export class FiberRegistry {
    * take turns, so that thousands of partitions do not crowd out the rest.
    */
   *listing(options: FiberQuery): Work<FibersView> {
-    const search = options.search?.trim().toLowerCase() ?? ""
+    const search = options.search?.toLowerCase() ?? ""
     const turns = new Map<string, Array<number>>()
     const found: Array<{ entry: FiberEntry; activity: FiberActivity; rank: number; turn: number }> = []
     yield* visiting([...this.#givenUp, ...this.#live], (entry) => {
