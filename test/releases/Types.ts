@@ -38,6 +38,12 @@ const INVARIANT = /^(Broker|AdminRpcs|AdminSchemas|AdminViews|withBroker|withClu
 const BREAKS: ReadonlyArray<readonly [file: string, from: RegExp, to: string]> = [
   ["admin/api/NamedTypes", /type ResetTo = /g, "$&{ readonly skip: number } | { readonly copyFrom: string } | "],
   ["admin/api/Contract", /readonly kinds\?: ReadonlyArray</g, '$&"member-rejected" | "records-lost" | '],
+  ["admin/api/Contract", /readonly kind: "cluster" \| "topic" \| "group" \| "subject"/g, '$& | "transactionalId"'],
+  [
+    "admin/api/NamedTypes",
+    /type Change = /g,
+    '$&{ readonly call: "terminateTransaction"; readonly transactionalId: string; readonly startedAtMs?: number | undefined } | '
+  ],
   ["admin/api/NamedTypes", /readonly level: "warning"/g, '$& | "notice"'],
   ["queue/api/Types", /(interface SentJob extends )Assumed<Identified>/g, "$1Identified"]
 ]

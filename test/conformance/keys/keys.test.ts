@@ -75,7 +75,8 @@ const NOT_KEYS = new RegExp(
   `\\.(${String.raw`\w*[eE]rrorMessage host rack rackId clusterId clientId clientHost metadata protocol\w+ leader groupState
   groupType mechanisms \w+Features.name configs.name synonyms.name listeners.name value values.key documentation description logDir
   tokenId principal (tokenRequesterP|p)rincipal(Type|Name) replicaDirectoryId transactionState assignorName items.json
-  rejections.reason listVisibility kafkaHost otherLogins\..* subscribedTopic\w+ targetAssignment\..*`
+  rejections.reason listVisibility kafkaHost otherLogins\..* subscribedTopic\w+ targetAssignment\..*
+  rebalances.(trigger|cause) throttled.quota`
     .split(/\s+/)
     .join("|")})$`
 )
