@@ -103,7 +103,10 @@ const OWN_FIELDS = [
   "createsJobTopics",
   "topics.hasJobRetention",
   "includeReplicaCounts",
-  "topics.replicaCounts"
+  "topics.replicaCounts",
+  "lostRecords",
+  "lostEndOffset",
+  "lostAtMs"
 ]
 
 const ourRows = (message: Message<unknown>, fields: Fields, version: number, path: string): Array<string> =>
@@ -131,7 +134,7 @@ const kafkasOwn = allMessages.filter(({ name }) => !/^SharePartition(Key|Value)$
 
 describe("descriptors agree with Kafka's definitions", () => {
   test.each(kafkasOwn.map((message) => ({ name: message.name, message })))("$name", ({ message }) => {
-    const definition = definitions.get(message.name)
+    const definition = definitions.get(message.name.replace(/WithLoss$/, ""))
     expect(definition, `Kafka has no message ${message.name}`).toBeDefined()
     expect(message.versions).toEqual(versionRange(definition!.validVersions))
     expect(message.flexible).toEqual(versionRange(definition!.flexibleVersions ?? "none"))

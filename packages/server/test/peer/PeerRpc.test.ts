@@ -302,5 +302,5 @@ function portable(value: unknown): unknown {
   if (value instanceof Uint8Array) return Uint8Array.from(value)
   if (typeof value !== "object" || value === null) return value
   if (Array.isArray(value)) return value.map(portable)
-  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, portable(field)]))
+  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key.toWellFormed(), portable(field)]))
 }

@@ -57,7 +57,7 @@ export const transaction: Command = {
         'A hanging transaction needs its topic, partition and offset instead, which "transaction find-hanging" prints.'
       ],
       arguments: [
-        { name: "id-or-topic", doc: "Transactional ID, or the topic of a hanging transaction" },
+        { name: "name", doc: "Transactional ID, or the topic of a hanging transaction" },
         { name: "partition", doc: "Partition of the hanging transaction", optional: true },
         { name: "offset", doc: "First offset of the hanging transaction", optional: true }
       ],
