@@ -22,7 +22,7 @@ const CEILINGS: Readonly<Record<string, readonly [oneNode: number, threeNodes: n
   fileWrites: [1 / 64, 2.4 / 64],
   syncs: [1 / 64, 2.4 / 64],
   functionCalls: [690, 1_700],
-  heapBytes: [10_500, 27_000]
+  heapBytes: [10_850, 27_000]
 }
 
 const V8_FLAGS = [

@@ -67,7 +67,7 @@ export const TIER_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   atNewLeader(
     "a log starts at its local start",
-    "server/src/replication/Partition.ts",
+    "server/src/replication/PartitionState.ts",
     "hasRecords(tier) ? tier.startOffset :",
     ""
   ),
