@@ -39,7 +39,7 @@ it("sends the key in clear text to a host of -b, but not to one of a variable", 
   vi.stubEnv("CHRONIK_BOOTSTRAP_SERVER", host)
   onTestFinished(() => void vi.unstubAllEnvs())
   const cluster = { clusterId: "c", ports: [{ node: 1, kafkaHost: host, admin: { host, port: 9 } }] }
-  // It opens no connection.
+  // Finding a route only calls `identify`, so the rest is left out. This one opens no connection.
   const clients = { identify: async () => 1 } as unknown as NodeClients
   const find = (flags: Parsed["flags"]) =>
     findAdminPort({ flags } as Parsed, cluster, clients, { usesTls: false, secret: "key" })
